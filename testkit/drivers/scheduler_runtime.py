@@ -24,6 +24,7 @@ from berth.kube.clock import Clock
 from berth.kube.dispatcher import Dispatcher
 from berth.kube.event_recorder import EventRecorder
 from berth.process.runtime.api_writes import ApiWrites
+from berth.process.runtime.interrupted_bindings import InterruptedBindings
 from berth.process.runtime.scheduler_loop import SchedulerLoop
 from berth.testing.builders import a_node
 
@@ -195,8 +196,9 @@ class SchedulerInLoop(DrivenCluster):
         options = {"observer": self.notes, "cluster": cluster or a_cluster([a_node()]), **options}
         super().__init__(parts_with({DEFAULT: plugins}, **options))
         dispatcher = Dispatcher(self.api, qps=-1, burst=0, clock=loop_clock())
-        writes = ApiWrites(dispatcher, self.recorder, lambda: self.is_leader)
-        self.loop = _LoopWithEarlyTimers(self.scheduler, writes, clock or loop_clock())
+        interrupted = InterruptedBindings(self.scheduler)
+        writes = ApiWrites(dispatcher, self.recorder, lambda: self.is_leader, interrupted)
+        self.loop = _LoopWithEarlyTimers(self.scheduler, writes, interrupted, clock or loop_clock())
         self.writer = PluginWrites(self.parts.tasks, self.notes, self.parts.cluster)
         self.loop._tick()
 

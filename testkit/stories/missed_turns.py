@@ -34,7 +34,7 @@ class Turns:
     def look(self, scheduler: Scheduler, now_s: float) -> None:
         """A question calls no extender, so nothing is asked if there is one."""
         dry_runs = scheduler.dry_runs()
-        for entry in () if scheduler.config.extenders else list(dry_runs.queue.sub_queues.unschedulable):
+        for entry in () if scheduler.config.extenders else dry_runs.queue.unschedulable():
             if entry.shortage is None and not dry_runs.queue.is_parked(entry):
                 continue
             attempt = dry_runs.attempt(entry.pod)
@@ -52,5 +52,5 @@ class Turns:
         due = [turn for turn in self._open if turn.due_s < next_s]
         self._open = [turn for turn in self._open if turn.due_s >= next_s]
         for entry, attempts, _, action in due:
-            if entry.attempts == attempts and any(it is entry for it in scheduler.dry_runs().queue.sub_queues):
+            if entry.attempts == attempts and any(it is entry for it in scheduler.dry_runs().queue):
                 yield Violation("missed turn", f"{entry.key} sleeps, and could {action}")

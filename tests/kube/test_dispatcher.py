@@ -6,6 +6,7 @@ import asyncio
 from typing import Any
 
 import pytest
+from testkit.fakes.binding_checks import UNCHECKED
 from testkit.fakes.scripted_api import ScriptedApi, answers
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock, run_in_virtual_time
 
@@ -117,7 +118,7 @@ async def test_a_binding_takes_the_place_of_a_patch_that_waits() -> None:
     first = patch(it, a_change("one"))
     await asyncio.sleep(0.0005)
     second = patch(it, a_change("two"))
-    outcome = await it.bind_pod("ns", "web", "u1", "n1")
+    outcome = await it.bind_pod("ns", "web", "u1", "n1", UNCHECKED)
     assert outcome.result is BindResult.BOUND
     assert [sent.method for sent in api.sent] == ["PATCH", "POST"]
     assert api.most_in_flight == 1, "the binding waits for the patch that is under way"
@@ -133,7 +134,7 @@ async def test_a_binding_does_not_queue_behind_the_patches_of_other_pods() -> No
     for n in range(17):
         patch(it, a_change(), uid=f"u{n}", name=f"p{n}")
     await asyncio.sleep(0.1)
-    binding = asyncio.create_task(it.bind_pod("ns", "p16", "u16", "n1"))
+    binding = asyncio.create_task(it.bind_pod("ns", "p16", "u16", "n1", UNCHECKED))
     await asyncio.sleep(0.1)
     assert api.sent[-1].path.endswith("/p16/binding")
     binding.cancel()
@@ -145,7 +146,7 @@ async def test_a_binding_does_not_queue_behind_the_patches_of_other_pods() -> No
 async def test_a_patch_of_a_pod_that_is_being_bound_is_skipped() -> None:
     api = ScriptedApi()
     it = a_dispatcher(api)
-    binding = asyncio.create_task(it.bind_pod("ns", "web", "u1", "n1"))
+    binding = asyncio.create_task(it.bind_pod("ns", "web", "u1", "n1", UNCHECKED))
     await asyncio.sleep(0.0005)
     assert (await patch(it, a_change())).result is PatchResult.SKIPPED
     await binding
@@ -157,7 +158,7 @@ async def test_all_writes_share_one_pace() -> None:
     api = ScriptedApi()
     it = a_dispatcher(api, qps=10, burst=2)
     await asyncio.gather(
-        it.bind_pod("ns", "a", "ua", "n1"),
+        it.bind_pod("ns", "a", "ua", "n1", UNCHECKED),
         it.delete_pod("ns", "b", "ub"),
         it.write("PATCH", "/x", b"{}"),
         patch(it, a_change()),

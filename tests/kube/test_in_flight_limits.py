@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import pytest
+from testkit.fakes.binding_checks import UNCHECKED
 from testkit.fakes.scripted_api import ScriptedApi, Sent
 from testkit.fakes.virtual_time import in_virtual_time, run_in_virtual_time
 from tests.kube.test_dispatcher import a_change, a_dispatcher, patch
@@ -42,7 +43,7 @@ def hangs(sent: Sent) -> float:
 
 
 def bind(it: Dispatcher, name: str) -> Awaitable[Any]:
-    return it.bind_pod("ns", name, f"uid-{name}", "n1")
+    return it.bind_pod("ns", name, f"uid-{name}", "n1", UNCHECKED)
 
 
 def tell(it: Dispatcher, name: str) -> Awaitable[Any]:
@@ -144,7 +145,7 @@ async def test_a_binding_that_waits_for_its_own_status_to_be_written_steps_aside
     stepped: list[float] = []
     tell(it, "web")
     await asyncio.sleep(0.1)
-    await it.bind_pod("ns", "web", "uid-web", "n1", lambda: True, lambda: stepped.append(1))
+    await it.bind_pod("ns", "web", "uid-web", "n1", UNCHECKED, lambda: stepped.append(1))
     assert stepped == [1]
 
 
@@ -168,7 +169,7 @@ async def test_bindings_evictions_and_nominations_go_before_other_status_writes(
 async def test_a_patch_that_was_dropped_before_it_began_leaves_the_way_free_for_the_next() -> None:
     it = a_dispatcher(ScriptedApi())
     first = patch(it, a_change())
-    await it.bind_pod("ns", "web", "u1", "n1")
+    await it.bind_pod("ns", "web", "u1", "n1", UNCHECKED)
     assert (await first).result is PatchResult.SUPERSEDED
     assert (await patch(it, a_change())).result is PatchResult.WRITTEN
     await asyncio.sleep(0.001)

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from testkit.builders.kube import SkippedTime, until
+from testkit.fakes.binding_checks import UNCHECKED
 from testkit.fakes.http_api import Answer, FakeServer, keeper_for, status_answer
 
 from berth.kube.dispatcher import Dispatcher
@@ -29,7 +30,7 @@ def a_pod(*, node: str = "", uid: str = "u1", terminating: bool = False) -> Answ
 async def bind(server: FakeServer, time: SkippedTime, *, timeout_s: float = 30) -> BindOutcome:
     async with ApiSession(keeper_for(server.url), timeout_s=timeout_s) as session:
         dispatcher = Dispatcher(session, qps=-1, burst=0, clock=time.clock)
-        return await dispatcher.bind_pod("ns", "web", "u1", "n1")
+        return await dispatcher.bind_pod("ns", "web", "u1", "n1", UNCHECKED)
 
 
 async def test_a_binding_names_pod_uid_and_node() -> None:
@@ -150,7 +151,7 @@ async def test_a_binding_that_waited_for_its_turn_is_sent_only_if_it_still_may_b
     answers = iter([False, True, True, False, False, True, True])  # each POST asks again when it has its connection
     async with server.running(), ApiSession(keeper_for(server.url)) as session:
         dispatcher = Dispatcher(session, qps=-1, burst=0, clock=time.clock)
-        outcome = await dispatcher.bind_pod("ns", "web", "u1", "n1", lambda: next(answers))
+        outcome = await dispatcher.bind_pod("ns", "web", "u1", "n1", UNCHECKED._replace(may_bind=lambda: next(answers)))
     assert outcome == BindOutcome(BindResult.BOUND, posts=2)
     assert time.slept_s == [0.1, 3.0, 0.1, 0.1]
 
@@ -161,7 +162,7 @@ async def test_a_binding_that_is_dropped_at_its_connection_waits_without_a_read(
     answers = iter([True, False, False, True, True])
     async with server.running(), ApiSession(keeper_for(server.url)) as session:
         dispatcher = Dispatcher(session, qps=-1, burst=0, clock=SkippedTime().clock)
-        outcome = await dispatcher.bind_pod("ns", "web", "u1", "n1", lambda: next(answers))
+        outcome = await dispatcher.bind_pod("ns", "web", "u1", "n1", UNCHECKED._replace(may_bind=lambda: next(answers)))
     assert (outcome.result, len(server.asked("POST")), server.asked("GET")) == (BindResult.BOUND, 1, [])
 
 
@@ -190,7 +191,7 @@ async def test_no_retry_goes_to_an_unsuitable_node(
     async with server.running(), ApiSession(keeper_for(server.url)) as session:
         dispatcher = Dispatcher(session, qps=-1, burst=0, clock=time.clock)
         outcome = await dispatcher.bind_pod(
-            "ns", "web", "u1", "n1", recheck_node=lambda: "cordoned" if server.asked("POST") else ""
+            "ns", "web", "u1", "n1", UNCHECKED._replace(recheck_node=lambda: "cordoned" if server.asked("POST") else "")
         )
     assert (outcome.result, len(server.asked("POST"))) == (want, 1)
     assert sum(time.slept_s) == pytest.approx(WRITE_TIMEOUT_S if waits else 3.0)
@@ -202,7 +203,9 @@ async def test_a_node_that_becomes_unsuitable_while_the_request_waits_for_its_co
     messages = iter(["", "cordoned", "cordoned"])
     async with server.running(), ApiSession(keeper_for(server.url)) as session:
         dispatcher = Dispatcher(session, qps=-1, burst=0, clock=SkippedTime().clock)
-        outcome = await dispatcher.bind_pod("ns", "web", "u1", "n1", recheck_node=lambda: next(messages))
+        outcome = await dispatcher.bind_pod(
+            "ns", "web", "u1", "n1", UNCHECKED._replace(recheck_node=lambda: next(messages))
+        )
     assert (outcome.result, str(outcome.error), server.seen) == (BindResult.FAILED, "cordoned", [])
 
 
@@ -219,7 +222,9 @@ async def test_the_doubt_about_a_binding_lasts_from_the_time_at_which_it_left() 
 
     async with server.running(), CrowdedSession(keeper_for(server.url)) as session:
         dispatcher = Dispatcher(session, qps=-1, burst=0, clock=time.clock)
-        await dispatcher.bind_pod("ns", "web", "u1", "n1", recheck_node=lambda: "cordoned" if server.seen else "")
+        await dispatcher.bind_pod(
+            "ns", "web", "u1", "n1", UNCHECKED._replace(recheck_node=lambda: "cordoned" if server.seen else "")
+        )
     assert sum(time.slept_s) == pytest.approx(WRITE_TIMEOUT_S)
 
 

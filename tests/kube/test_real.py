@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from testkit.builders.kube import until
+from testkit.fakes.binding_checks import UNCHECKED
 from testkit.live.manifests import a_pod
 from testkit.servers.client import PODS, ApiClient
 from testkit.servers.controlplane import ControlPlane
@@ -102,11 +103,11 @@ async def test_a_pod_is_bound_once_and_every_other_outcome_is_distinguished(
         names = Names()
         async with reflecting(session, names):
             outcomes = [
-                await writes.bind_pod("default", "web", uid, "n1"),
-                await writes.bind_pod("default", "web", uid, "n1"),
-                await writes.bind_pod("default", "web", uid, "n2"),
-                await writes.bind_pod("default", "web", "another", "n1"),
-                await writes.bind_pod("default", "none", uid, "n1"),
+                await writes.bind_pod("default", "web", uid, "n1", UNCHECKED),
+                await writes.bind_pod("default", "web", uid, "n1", UNCHECKED),
+                await writes.bind_pod("default", "web", uid, "n2", UNCHECKED),
+                await writes.bind_pod("default", "web", "another", "n1", UNCHECKED),
+                await writes.bind_pod("default", "none", uid, "n1", UNCHECKED),
             ]
             await until(lambda: names.nodes == {"web": "n1"})
     assert [outcome.result for outcome in outcomes] == [

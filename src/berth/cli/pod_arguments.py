@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from difflib import get_close_matches
 from typing import Final
 
+from berth.api.job_operators import OPERATORS
 from berth.api.json_objects import JsonObject, items, section
 from berth.api.meta import Labels, PodKey
 from berth.api.pod import Pod
@@ -25,11 +26,13 @@ from berth.tools.remedies.templates import controllers_above
 from berth.tools.sources.operator_kinds import has_pod_template, job_reference
 
 _ALIASES: Final = {  # files do not tell short names
-    "lws": "leaderworkerset",
+    **{
+        short_name: f"job.{operator.group}" if kind.name == "Job" else kind.name.lower()  # "job" is the built-in kind
+        for operator in OPERATORS
+        for kind in operator.kinds
+        for short_name in kind.short_names
+    },
     "rc": "replicationcontroller",
-    "sparkapp": "sparkapplication",
-    "vcjob": "job.batch.volcano.sh",
-    "vj": "job.batch.volcano.sh",
     "wf": "workflow",
 }
 

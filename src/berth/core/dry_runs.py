@@ -8,10 +8,11 @@ would duplicate the rules for preemption and resource claims, and its messages c
 """
 
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
-from typing import Final
+from types import MappingProxyType
+from typing import Final, Protocol
 
 import msgspec
 from msgspec.structs import replace
@@ -25,6 +26,8 @@ from berth.core.batch.order.fair_share_order import QueuePosition, RankedQueue
 from berth.core.batch.order.positions import exceeds_whole_limit
 from berth.core.batch.reclaim.victim_order import VictimOrder
 from berth.core.batch.reservations.starvation.quota_reservations import QuotaReservations
+from berth.core.batch.reservations.starvation.reservations import StarvationReservation
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.group_wait import GroupWait
 from berth.core.cluster.jobs.groups import Groups
 from berth.core.cluster.jobs.needed_members import needed_members
@@ -42,8 +45,10 @@ from berth.core.framework.run import guarded
 from berth.core.framework.status import SUCCESS, Status, error, unresolvable, unschedulable
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.queue_view import QueueView
 from berth.core.scheduling.attempt import Attempt as RunningAttempt
 from berth.core.scheduling.attempt import Unfit
+from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.dry_run_verdicts import DryRunFinders, Verdicts
 from berth.core.scheduling.groups.commit import failed_members
@@ -130,13 +135,21 @@ class PodEvaluation(msgspec.Struct, frozen=True, eq=False):
         return self.fit_error.absent if self.fit_error.nodes is None else self.fit_error.nodes.get(node_name)
 
 
+class StarvationView(Protocol):
+    """The members of `StarvationReservations` that only read."""
+
+    def __len__(self) -> int: ...
+
+    def __iter__(self) -> Iterator[StarvationReservation]: ...
+
+    def of(self, key: str) -> StarvationReservation | None: ...
+
+
 _LATER: Final = DryRunResult(unschedulable(), cause=Cause("later", "this member is left for a later attempt"))
 
 
 class DryRunScheduler:
     """A read-only view of the scheduler that predicts the results of scheduling attempts.
-
-    Callers must not modify the cache (`cluster`) or the scheduling queue (`queue`) that this class exposes.
 
     Attributes:
         in_permit: the pods that are waiting at the Permit extension point.
@@ -147,15 +160,16 @@ class DryRunScheduler:
         self._core = core
         self._batch = batch
         self.quotas = batch.quotas
-        self.starvation_reservations = batch.starvation_reservations
+        self.starvation_reservations: StarvationView = batch.starvation_reservations
         self.too_large = batch.too_large
         self.throttle_expiries_s = batch.throttle_expiries_s
-        self.eviction_delay = batch.eviction_delay
         self._group_rounds = groups.rounds
-        self.cluster = core.cluster
-        self.queue = core.queue
+        self._cluster = core.cluster
+        self._queue = core.queue
+        self.cluster: ClusterView = core.cluster
+        self.queue = QueueView(core.queue, core.cluster)
         self.features = core.features
-        self.in_permit = core.waiting
+        self.in_permit = MappingProxyType(core.waiting)
         self.progress: Progress | None = None
         self._finders = DryRunFinders(core)
 
@@ -168,24 +182,39 @@ class DryRunScheduler:
         """The time of the last event."""
         return self._core.tasks.now_s
 
+    @property
+    def next_eviction_delay_end_s(self) -> float:
+        """The time at which the next preemptor stops waiting for an autoscaler, or infinity."""
+        return self._batch.eviction_delay.next_end_s
+
     def find(self, key: str) -> Pod | None:
         """Return the pod with the key ``namespace/name``, or None. Looking up a bound pod scans all pods."""
-        if pending := self.cluster.unscheduled.get(PodKey(key)):
+        if pending := self._cluster.unscheduled.get(PodKey(key)):
             return pending
         name = key.partition("/")[2]
-        pods = (each.info.pod for each in self.cluster.placed_pods())
+        pods = (each.info.pod for each in self._cluster.placed_pods())
         return next((pod for pod in pods if pod.metadata.name == name and pod.key == key), None)
 
     def waiting(self) -> list[Pod]:
         """Return the unbound pods of all schedulers, except for terminating pods."""
-        return [pod for pod in self.cluster.unscheduled.values() if pod.metadata.deletion_timestamp is None]
+        return [pod for pod in self._cluster.unscheduled.values() if pod.metadata.deletion_timestamp is None]
 
     @contextmanager
     def asking(self) -> Iterator[None]:
         """Enter dry-run mode, in which plugins cause no API writes, notifications or log lines."""
         self._core.tasks.events += 1  # plugins may discard rejection codes that a paused search still refers to
-        with self.cluster.dry_run(), muted():
+        with self._cluster.dry_run(), muted():
             yield
+
+    @contextmanager
+    def suppose(self, *, without: Iterable[PodInfo] = (), added: Iterable[PodInfo] = ()) -> Iterator[None]:
+        """Enter dry-run mode, in which the running pods *without* are gone, and the pods *added* are on their nodes."""
+        with self.asking(), self._cluster.suppose(without=without, added=added):
+            yield
+
+    def recheck_node(self, placement: AssumedPod) -> str:
+        """Return a failure message if an assumed pod's node has become unsuitable, or else ""."""
+        return placement.recheck_node(self._cluster)
 
     def finder(self, pod: Pod) -> NodeFinder:
         """Return a `NodeFinder` for the pod's profile. Use it only inside a ``with asking()`` block.
@@ -252,8 +281,11 @@ class DryRunScheduler:
     def verdicts(self, pod: Pod) -> Verdicts:
         """Run every filter on every node, as the last search of the pod's attempt does. Its profile must exist."""
         with self.asking(), self._with_own_reservations(pod):
-            searched = self.as_last_searched(self.info(pod))
-            return Verdicts(self.profiles[pod.spec.scheduler_name], self.cluster, searched, self.progress)
+            return self.verdicts_in(self.profiles[pod.spec.scheduler_name], self.as_last_searched(self.info(pod)))
+
+    def verdicts_in(self, profile: Profile, pod: PodInfo) -> Verdicts:
+        """Run every filter of *profile* on every node. Use this only inside a ``with asking()`` block."""
+        return Verdicts(profile, self._cluster, pod, self.progress)
 
     def as_last_searched(self, pod: PodInfo) -> PodInfo:
         """Return the pod with a relaxed spread if its attempt would need the second search, and otherwise *pod*.
@@ -276,12 +308,12 @@ class DryRunScheduler:
 
     def info(self, pod: Pod) -> PodInfo:
         """Return a pod's `PodInfo`. Reuses the scheduling queue's instance, whose derived values are already cached."""
-        entry = self.queue.get(pod.key)
-        return entry.info if entry and entry.pod is pod else self.cluster.info(pod)
+        entry = self._queue.get(pod.key)
+        return entry.info if entry and entry.pod is pod else self._cluster.info(pod)
 
     def needed_with(self, pod: Pod) -> list[PodInfo]:
         """Return a pending pod, followed by the other members that its gang needs to reach its minimum size."""
-        group = self.cluster.group_of(pod)
+        group = self._cluster.group_of(pod)
         needed = needed_members(group, list(map(self.info, group.waiting()))) if group and group.missing else ()
         others = [each for each in needed if each.uid != pod.uid]
         return [self.info(pod), *(others if len(others) < len(needed) else others[:-1])]
@@ -302,12 +334,12 @@ class DryRunScheduler:
 
     def lent(self, now_s: float) -> set[PodUid]:
         """Return the running pods that another tenant queue could preempt to reclaim its guarantee."""
-        has_reclaim = self.quotas.is_on and self.cluster.preemptions.is_enabled
-        return set(VictimOrder(self.cluster).offered(now_s)) if has_reclaim else set()
+        has_reclaim = self.quotas.is_on and self._cluster.preemptions.is_enabled
+        return set(VictimOrder(self._cluster).offered(now_s)) if has_reclaim else set()
 
     def key_in_queue(self, pod: Pod) -> PodKey:
         """Return the key of the pod's entry in the scheduling queue: its group's key, or else its own."""
-        return (self.queue.groups.entry_of(pod) or pod).key
+        return (self._queue.groups.entry_of(pod) or pod).key
 
     def attempt(self, pod: Pod, *, preempt: bool = True) -> DryRunResult:
         """Return the result that a scheduling attempt for a pending pod would have now.
@@ -341,10 +373,10 @@ class DryRunScheduler:
             return None
         needed = self.needed_with(pod)
         if plugin.name in (attempt.gated_by, attempt.status.plugin) and not attempt.post_filter:
-            rejection = self.cluster.attached(QuotaReservations).refusal(needed, self.now_s)
+            rejection = self._cluster.attached(QuotaReservations).refusal(needed, self.now_s)
             return rejection.cause if rejection else None
         preemptor = Preemptor.of_group(needed, now_s=self.now_s)
-        is_behind = attempt.post_filter and self.cluster.preemptions.policy.explain_failure(preemptor).is_behind
+        is_behind = attempt.post_filter and self._cluster.preemptions.policy.explain_failure(preemptor).is_behind
         return WaitCause(WaitKind.RESERVED_GUARANTEE) if is_behind else None
 
     def blocking_reservations(self, pod: Pod) -> list[NodeReservation]:
@@ -352,7 +384,7 @@ class DryRunScheduler:
 
         The result is empty if the pod would get neither a node nor a nomination even without any such reservation.
         """
-        others = [reservation for reservation in self.queue.reservations if not reservation.is_for(self.info(pod))]
+        others = [reservation for reservation in self._cluster.reservations if not reservation.is_for(self.info(pod))]
         if not others:
             return []
         attempt = self._attempt_without(pod, others)
@@ -375,21 +407,12 @@ class DryRunScheduler:
             return attempt.group_nodes or frozenset(filter(None, (attempt.node_name, attempt.nominated)))
         if self.exceeds_whole_limit(pod):
             return frozenset()
-        with self.asking(), self.quotas.limits.without_limits(), ExitStack() as stack:
-            for running in without_pods:
-                self.cluster.hide(running)
-                stack.callback(self.cluster.show, running)
+        with self.suppose(without=without_pods), self.quotas.limits.without_limits():
             return self.nodes_of_job(pod, without)
 
     def _attempt_without(self, pod: Pod, without: Sequence[NodeReservation]) -> DryRunResult:
-        reservations = self.queue.reservations
-        with self._restoring(self.cluster.groups):
-            try:
-                for reservation in without:
-                    reservations.open(reservation)
-                return self.attempt(pod)
-            finally:
-                reservations.close()
+        with self._restoring(self._cluster.groups), self._cluster.suppose(ignoring=without):
+            return self.attempt(pod)
 
     def _run_cycles(self, entry: QueueEntry, cycle: Callable[[], DryRunResult]) -> DryRunResult:
         """Run a job's scheduling *cycle* as often as a real attempt would."""
@@ -399,7 +422,7 @@ class DryRunScheduler:
     def _try_alone(self, pod: PodInfo, preempt: bool) -> DryRunResult:
         finder = self.finder(pod.pod)
         state = CycleState(None, self.progress)
-        entry = self.queue.get(pod.key)
+        entry = self._queue.get(pod.key)
         number = entry.attempts + 1 if entry else 1
         first = Search(state, pod, finder.schedule(state, pod, number))
         state, pod, outcome = search_again_if_due(finder, first, number)
@@ -423,11 +446,11 @@ class DryRunScheduler:
 
     def _try_group(self, pod: PodInfo, preempt: bool) -> DryRunResult | None:
         """Try the pod together with its group. Returns None if the pod is in no group."""
-        groups = self.cluster.groups
-        group = self.cluster.group_of(pod.pod)
+        groups = self._cluster.groups
+        group = self._cluster.group_of(pod.pod)
         if group is None:
             return None
-        with self._restoring(groups), self.queue.groups.preview(groups.root(group)) as entry:
+        with self._restoring(groups), self._queue.groups.preview(groups.root(group)) as entry:
             if isinstance(entry, GroupWait):
                 cause = Cause(entry.reason.value, entry.message, entry.existing, entry.group.spec.min_count)
                 return DryRunResult(unschedulable(entry.message), cause=cause)
@@ -451,7 +474,7 @@ class DryRunScheduler:
         if self.progress is not None:  # this run delays real scheduling, so a real attempt's time limits apply
             finder.steps.now = self._core.observer.stopwatch
             since_s = finder.steps.now()
-        with GroupSearch(finder, self.cluster, entry.members, attempt, self.progress) as search:
+        with GroupSearch(finder, self._cluster, entry.members, attempt, self.progress) as search:
             cycle = GroupCycle(search, entry.root, leaves, last_round, self.progress, chunks_since_s=since_s)
             decision = cycle.place()
             return cycle.preempt(decision) if preempt else (decision, None)
@@ -459,24 +482,21 @@ class DryRunScheduler:
     @contextmanager
     def _with_own_reservations(self, pod: Pod) -> Iterator[None]:
         """Temporarily release the reservations that the pod or its group may use, as its real attempt would."""
-        entry = self.queue.groups.entry_of(pod) or self.queue.get(pod.key)
-        if not self.queue.reservations:
+        entry = self._queue.groups.entry_of(pod) or self._queue.get(pod.key)
+        if not self._cluster.reservations:
             yield
             return
-        with self._restoring(self.cluster.groups):
+        with self._restoring(self._cluster.groups), self._cluster.reservations.opening():
             if isinstance(entry, GroupEntry) and entry.first is None:  # the group never had enough members to be queued
                 entry = replace(entry, first=self.info(pod))
             if entry is not None:
                 self._batch.open_reservations(entry, True)
-            try:
-                yield
-            finally:
-                self.queue.reservations.close()
+            yield
 
     @contextmanager
     def _restoring(self, groups: Groups) -> Iterator[None]:
         """On exit, undo the side effects of a gang search, which marks groups as changed and reorders nominations."""
-        nominations = self.cluster.nominations
+        nominations = self._cluster.nominations
         changed = groups.changed.copy()
         version = nominations.version
         before = [(pod, nominations.node_of(pod.uid)) for pod in nominations.pods()]

@@ -23,7 +23,7 @@ from berth.api.json_objects import parse_time
 from berth.api.quantity import QuantityError
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX, class_resource
 from berth.core.batch.quotas.quotas import Demand
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.needed_members import needed_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.virtual_pods import is_starvation_reservation
@@ -96,7 +96,7 @@ def count_gpus(
             _count_job(count, dry_runs, waiting, now_s)
 
 
-def _devices_in_slices(cluster: Cluster) -> Generator[None, None, dict[str, dict[str, list[bool]]]]:
+def _devices_in_slices(cluster: ClusterView) -> Generator[None, None, dict[str, dict[str, list[bool]]]]:
     """Return an "is allocated" flag for each DRA GPU, by node and driver. Node "" has the GPUs of no single node."""
     slices = [each.spec for each in cluster.objects.list(RESOURCE_SLICE) if is_gpu(each.spec.driver)]
     slices.sort(key=lambda spec: -spec.pool.generation)
@@ -178,7 +178,7 @@ def _is_within_guarantee(dry_runs: DryRunScheduler, pods: Sequence[PodInfo]) -> 
     group = dry_runs.cluster.group_of(pods[0].pod)
     if not ready or quotas.refusal(ready[0].pod) or (group and len(ready) < group.missing):
         return False
-    with dry_runs.cluster.dry_run():
+    with dry_runs.asking():
         unit = quotas.unit_of(needed_members(group, ready) if group else ready)
         return unit is not None and unit.queue in quotas.guarantees.guaranteed_levels(unit)
 

@@ -10,6 +10,7 @@ import asyncio
 import enum
 from collections.abc import Callable
 from functools import partial
+from typing import NamedTuple
 
 import msgspec
 
@@ -84,6 +85,21 @@ class _PodWrites(msgspec.Struct, eq=False):
     binding: bool = False
 
 
+class BindingChecks(NamedTuple):
+    """The safety checks of one binding.
+
+    Attributes:
+        may_bind: each POST is held back while this returns False, also if it has already waited for its connection.
+        recheck_node: if this returns a message before a POST, the binding fails with that message as soon as no earlier
+            POST can be applied any more.
+        on_interruption: called if a POST gets no answer or a server error.
+    """
+
+    may_bind: Callable[[], bool]
+    recheck_node: Callable[[], str]
+    on_interruption: Callable[[], None]
+
+
 class Dispatcher:
     """Sends all writes of the scheduler, except events and leases."""
 
@@ -136,21 +152,14 @@ class Dispatcher:
         name: str,
         uid: str,
         node: str,
-        may_bind: Callable[[], bool] = lambda: True,
+        checks: BindingChecks,
         step_aside: Callable[[], None] = do_nothing,
         annotations: dict[str, str] | None = None,
-        *,
-        recheck_node: Callable[[], str] = lambda: "",
-        on_interruption: Callable[[], None] = do_nothing,
     ) -> BindOutcome:
         """Bind a pod. A running status patch of the pod ends first; a waiting one is dropped.
 
-        Each POST is held back while *may_bind* returns False, also if it has already waited for its connection.
         *step_aside* is called if the binding becomes slow. If an answer was lost and the server is unreachable, this
         retries until cancelled.
-
-        *on_interruption* is called if a POST gets no answer or a server error. If *recheck_node* returns a message
-        before a POST, the binding fails with that message as soon as no earlier POST can be applied any more.
         """
         writes = self._by_pod.get(uid)
         if writes is None:
@@ -176,9 +185,9 @@ class Dispatcher:
                     path,
                     pod,
                     node,
-                    may_bind,
-                    recheck_node,
-                    on_interruption,
+                    checks.may_bind,
+                    checks.recheck_node,
+                    checks.on_interruption,
                 )
                 return await post.run()
         finally:

@@ -69,7 +69,7 @@ def test_a_job_keeps_its_drained_nodes_during_a_wait(change, is_gang):
     later = [small_job(number) for number in range(10, 18)]
     world.update(*later)
     world.advance(1500)
-    (reservation,) = world._scheduler.dry_runs().queue.reservations
+    (reservation,) = world._scheduler.dry_runs().cluster.reservations
     *drained, last = [job for number, job in enumerate(running) if NODES[number // 4] in reservation.node_names]
     world.delete(*drained)
     world.update(change)
@@ -134,7 +134,7 @@ def test_a_starving_gang_gets_its_reservation(is_broken):
     later = [small_job(number) for number in range(10, 14)]
     world.update(*later)
     world.advance(1800)
-    assert list(world._scheduler.dry_runs().queue.reservations)
+    assert list(world._scheduler.dry_runs().cluster.reservations)
     for number, job in enumerate(running):
         world.delete(job)
         if not is_broken and number < len(NODES):

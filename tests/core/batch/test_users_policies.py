@@ -78,10 +78,10 @@ class Cluster:
         return {each.info.pod.metadata.labels["app"]: each.node_name for each in placed}
 
     def attempts(self):
-        return Counter({entry.pod.metadata.labels["app"]: entry.attempts for entry in self.queue.sub_queues})
+        return Counter({entry.pod.metadata.labels["app"]: entry.attempts for entry in self.queue})
 
     def parked_behind(self):
-        return {entry.pod.metadata.labels["app"] for entry in self.queue.sub_queues if self.queue.is_parked(entry)}
+        return {entry.pod.metadata.labels["app"] for entry in self.queue if self.queue.is_parked(entry)}
 
 
 LIMITS = pytest.mark.parametrize("limits", [{}, {"deserved": 8}, {"capability": 8}], ids=["room", "guarantee", "limit"])

@@ -12,6 +12,7 @@ import pytest
 from testkit.builders.scheduling import with_metadata
 from testkit.drivers.scheduler_core import a_world
 from testkit.drivers.scheduler_runtime import SchedulerInLoop
+from testkit.fakes.binding_checks import UNGUARDED
 from testkit.fakes.scripted_api import ScriptedApi, Sent
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock, run_in_virtual_time
 
@@ -77,7 +78,7 @@ async def a_desk() -> AsyncIterator[Desk]:
     recorder = EventRecorder(api, hostname="here", qps=-1, burst=0, clock=clock)
     task = asyncio.create_task(recorder.run())
     try:
-        yield Desk(ApiWrites(Dispatcher(api, qps=-1, burst=0, clock=clock), recorder, lambda: True), api)
+        yield Desk(ApiWrites(Dispatcher(api, qps=-1, burst=0, clock=clock), recorder, lambda: True, UNGUARDED), api)
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
@@ -318,7 +319,7 @@ async def test_the_mark_of_a_victim_is_dropped_if_the_lease_ends_before_it_is_se
     api = ScriptedApi()
     leads = True
     dispatcher = Dispatcher(api, qps=-1, burst=1, clock=loop_clock())
-    writes = ApiWrites(dispatcher, None, lambda: leads)
+    writes = ApiWrites(dispatcher, None, lambda: leads, UNGUARDED)
     mark = PatchPodStatus(POD, Condition(type="DisruptionTarget", status="True"), urgent=True, only_as_leader=True)
     written = writes.queue_patch(mark)
     leads = False

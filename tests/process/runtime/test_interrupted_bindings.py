@@ -312,9 +312,9 @@ async def test_a_partly_bound_gang_keeps_the_nodes_that_are_still_suitable():
 async def test_a_released_member_is_not_placed_again_while_another_binding_is_in_doubt():
     world = a_placed_gang()
     in_doubt = fail_on_n1(world, LOST)
-    world.loop._writes.must_binding_wait = lambda uid: uid != in_doubt.uid  # the other request has not left yet
+    world.loop._interrupted.must_wait = lambda uid: uid != in_doubt.uid  # the other request has not left yet
     await asyncio.sleep(0.01)
-    world.loop._writes.must_binding_wait = world.loop._interrupted.must_wait
+    del world.loop._interrupted.must_wait
     await outage(world, cordon)
     await asyncio.sleep(30)
     assert (posted(world), len(world.scheduler.placements)) == (["n1"], 2)

@@ -43,7 +43,7 @@ def test_a_wrong_sleep_is_a_missed_turn_even_without_a_shortage(story, monkeypat
 
     def look_without_shortages(turns, scheduler, now_s):
         queue = scheduler.dry_runs().queue
-        for entry in filter(queue.is_parked, queue.sub_queues):
+        for entry in filter(queue.is_parked, queue):
             entry.shortage = None
         look(turns, scheduler, now_s)
 

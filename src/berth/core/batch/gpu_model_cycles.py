@@ -10,14 +10,13 @@ Only a summary of each failure is stored, because an attempt may be suspended fo
 import math
 from collections.abc import Callable, Hashable, Sequence
 from typing import TypeVar
-from weakref import WeakKeyDictionary
 
 from berth.core.batch.quotas.limits import QuotaChecks, quota_rejection_of
 from berth.core.batch.quotas.quotas import Unit, quotas_of
 from berth.core.batch.reclaim.shortfall import may_preempt
 from berth.core.batch.reservations.starvation.quota_reservations import QuotaReservations
+from berth.core.batch.reservations.waiting_jobs import WaitingJobs
 from berth.core.cluster.columns import Rows
-from berth.core.cluster.gpu_model_in_cycle import ModelsOfPods
 from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.attempt import Attempt, Unfit
@@ -32,14 +31,13 @@ class GpuModelCycles:
     Also requeues an unschedulable job when quota for another model becomes available, which no queueing hint detects.
     """
 
-    def __init__(self, core: CoreState) -> None:
+    def __init__(self, core: CoreState, waiting: WaitingJobs) -> None:
         self._core = core
         self._cluster = core.cluster
         self._quotas = quotas_of(core.cluster)
         self._quota_reservations = core.cluster.attached(QuotaReservations)
         self._checks = core.cluster.attached(QuotaChecks)
-        self._last_allowed = WeakKeyDictionary[QueueEntry, set[str]]()
-        self._tried = WeakKeyDictionary[QueueEntry, dict[str, ModelsOfPods]]()  # the options of the last attempt
+        self._waiting = waiting
         self._synced_state: object = None
 
     def run(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
@@ -57,12 +55,13 @@ class GpuModelCycles:
         units = self._quotas.units_by_model(needed, entry.members)
         if not any(unit.models for unit in units.values()):
             if not self._cluster.is_dry_run:
-                self.forget(entry)
+                self._waiting.get(entry).allowed_models = None
             return cycle(attempt)
         allowed = self._allowed_models(units)
         if not self._cluster.is_dry_run:
-            self._last_allowed[entry] = allowed
-            self._tried[entry] = {option: unit.models for option, unit in units.items()}
+            state = self._waiting.track(entry)
+            state.allowed_models = allowed
+            state.tried_models = {option: unit.models for option, unit in units.items()}
         models = [model for model, unit in units.items() if model in allowed or self._may_preempt_for(unit)]
         models = models or list(units)[:1]
         failures = attempt.failures
@@ -125,20 +124,19 @@ class GpuModelCycles:
 
     # -- requeueing -------------------------------------------------------------------------------------------------
 
-    def forget(self, entry: QueueEntry) -> None:
-        self._last_allowed.pop(entry, None)
-        self._tried.pop(entry, None)
-
     def areas(self, entry: QueueEntry, member: PodInfo, rows: Rows) -> Sequence[Rows]:
         """Split the node indexes *rows* by GPU model, and return the sets that the quota allows for pod *member*.
 
         *entry* is the pending job that *member* belongs to. The result is `[rows]` if quotas per GPU model do not apply
         to the pod, or did not apply in the job's last scheduling attempt.
         """
-        if not self._quotas.models or entry not in self._last_allowed or not self._quotas.model_options.asked(member):
+        if not self._quotas.models:
             return [rows]
-        tried = self._tried[entry]
-        usable = {tried[option].get(member.uid) for option in self._last_allowed[entry] if option in tried}
+        state = self._waiting.get(entry)
+        if state.allowed_models is None or not self._quotas.model_options.asked(member):
+            return [rows]
+        tried = state.tried_models
+        usable = {tried[option].get(member.uid) for option in state.allowed_models if option in tried}
         return [area for model, area in self._quotas.models.split(rows).items() if model in usable]
 
     def sync(self) -> None:
@@ -148,17 +146,20 @@ class GpuModelCycles:
         waits behind an older job is not requeued. Jobs with the same `_check_key` share one quota check.
         """
         queue = self._core.queue
-        state = self._quotas.mark(), self._quotas.models.version, dict(self._quota_reservations.by_queue)
-        if not self._last_allowed or state == self._synced_state:
+        inputs = self._quotas.mark(), self._quotas.models.version, dict(self._quota_reservations.by_queue)
+        if not self._quotas.models or inputs == self._synced_state:
             return
-        self._synced_state = state
+        self._synced_state = inputs
         known: dict[Hashable, set[str]] = {}
-        for entry, before in list(self._last_allowed.items()):
+        for state in list(self._waiting):
+            entry = state.entry
+            if (before := state.allowed_models) is None:
+                continue
             if queue.is_parked(entry) or not queue.waits_for_nodes(entry) or not (pods := queue.needed_pods(entry)):
                 continue
             if (key := self._check_key(pods)) not in known:
                 known[key] = self._allowed_models(self._quotas.units_by_model(pods))
-            self._last_allowed[entry] = known[key]
+            state.allowed_models = known[key]
             if known[key] - before:
                 queue.activate([pods[0].pod])
 

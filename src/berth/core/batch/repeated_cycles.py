@@ -28,6 +28,14 @@ class RepeatedCycles:
         self._starvation = starvation
 
     def run(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
+        if not self._reservations:
+            return self._run_per_model(attempt, cycle, unfit)
+        with self._reservations.opening():
+            return self._run_with_bypass(attempt, cycle, unfit)
+
+    def _run_with_bypass(
+        self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]
+    ) -> T:
         if attempt.bypassed_reservations:  # the attempt was suspended in its second cycle
             self._reservations.allow_bypass(attempt.bypassed_reservations)
         outcome = self._run_per_model(attempt, cycle, unfit)
@@ -38,8 +46,6 @@ class RepeatedCycles:
                 attempt.bypassed_reservations += tuple(bypassed)
                 attempt.consultation = None  # the extenders have not seen these nodes
                 outcome = self._run_per_model(attempt, cycle, unfit)
-        if attempt.bypassed_reservations:
-            self._reservations.close()
         return outcome
 
     def _run_per_model(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:

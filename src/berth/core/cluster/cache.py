@@ -6,10 +6,11 @@ the pod is *forgotten*. An assumed pod never expires. A *placed* pod is either a
 Source: k8s pkg/scheduler/backend/cache/cache.go.
 """
 
-from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
 from typing import Any, Protocol, TypeVar, cast
 
+from berth.api.log_record import muted
 from berth.api.meta import NodeName, PodKey, PodUid
 from berth.api.node import Node
 from berth.api.pod import Pod
@@ -18,6 +19,7 @@ from berth.core.cluster.change_feed import Feed, ordered
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.groups import Groups
 from berth.core.cluster.pods import DEFAULT_RULES, PlacedPod, PodInfo
+from berth.core.cluster.reservations.node_reservations import NodeReservation, NodeReservations
 from berth.core.cluster.reservations.nominations import Nominations
 from berth.core.cluster.reservations.preemption_backoff import PreemptionBackoff
 from berth.core.cluster.reservations.preemptions import Preemptions
@@ -69,6 +71,24 @@ class PodEventHandler(Protocol):
         """Recompute the totals from all pods, and return a message for each total that was wrong."""
 
 
+class Supposition:
+    """Makes further changes within a `Cluster.suppose` block. They are undone when the block ends."""
+
+    def __init__(self, cluster: "Cluster", undo: ExitStack) -> None:
+        self._cluster = cluster
+        self._undo = undo
+
+    def remove(self, pods: Iterable[PodInfo]) -> None:
+        for pod in pods:
+            self._cluster.hide(pod)
+            self._undo.callback(self._cluster.show, pod)
+
+    def add(self, pods: Iterable[PodInfo]) -> None:
+        for pod in pods:
+            self._cluster.show(pod)
+            self._undo.callback(self._cluster.table.remove_pod, pod.uid, pod.pod.spec.node_name)
+
+
 class Cluster:
     """The scheduler cache: the nodes, their bound and assumed pods, the pending pods, and other watched objects.
 
@@ -89,6 +109,7 @@ class Cluster:
         node_feed: publishes each node that is added, updated or removed.
         nominations: the nominated node of each pending pod.
         preemptions: the preemptions under way.
+        reservations: the node resources that are reserved for jobs, as nominations of virtual pods.
         preemption_backoff: pods that must not preempt for a while.
         groups: the pod groups.
         pod_event_handlers: the components that maintain their own totals over the pods.
@@ -131,6 +152,7 @@ class Cluster:
         self.groups = Groups(self)
         self.nominations = Nominations(self._pod_changed)
         self.preemptions = Preemptions()
+        self.reservations = NodeReservations(self.nominations, self.preemptions)
         self.pod_event_handlers: list[PodEventHandler] = []
         self.nodes_version = 0
         self.watch_version = 0
@@ -278,20 +300,40 @@ class Cluster:
     def dry_run(self) -> Iterator[None]:
         """Mark the scheduling cycles in the `with` block as dry runs, whose results are discarded (`is_dry_run`).
 
-        A dry run may temporarily remove and add pods with `hide` and `show`. That reorders the pods of a node, and
-        their order breaks ties. The outermost block therefore restores the original order on exit, so that a dry run
-        cannot affect later decisions.
+        Hiding and showing a pod reorders the pods of its node, and their order breaks ties. The block therefore
+        restores the order on exit, so that a dry run cannot affect later decisions.
         """
-        was_dry_run = self.is_dry_run
+        outer = self.is_dry_run, self._order_before_hiding
         self.is_dry_run = True
+        self._order_before_hiding = {}
         try:
             yield
         finally:
-            self.is_dry_run = was_dry_run
-            while self._order_before_hiding and not was_dry_run:
-                row, before = self._order_before_hiding.popitem()
+            for row, before in self._order_before_hiding.items():
                 pods = self.table.pods(row)
                 pods.update({uid: pods.pop(uid) for uid in before if uid in pods})
+            self.is_dry_run, self._order_before_hiding = outer
+
+    @contextmanager
+    def suppose(
+        self,
+        *,
+        without: Iterable[PodInfo] = (),
+        added: Iterable[PodInfo] = (),
+        ignoring: Iterable[NodeReservation] = (),
+    ) -> Iterator[Supposition]:
+        """Enter a silent dry run in which the filters see a changed cluster. Groups and quota usage do not change.
+
+        The placed pods *without* are gone, the pods *added* run on the nodes in their `spec.nodeName`, and the
+        resources of the reservations *ignoring* are free. The block gets a `Supposition` for further changes.
+
+        On exit, exactly the changes of this block are undone, so blocks can be nested, also within a real attempt.
+        """
+        with self.dry_run(), muted(), self.reservations.opening(ignoring), ExitStack() as undo:
+            supposition = Supposition(self, undo)
+            supposition.remove(without)
+            supposition.add(added)
+            yield supposition
 
     @contextmanager
     def what_if(self) -> Iterator[None]:
@@ -306,7 +348,8 @@ class Cluster:
     def hide(self, pod: PodInfo) -> None:
         """Temporarily remove a pod from the node table, so that filters see its node without it.
 
-        Groups and quota usage are not updated. The caller must undo this with `show` in the same scheduling cycle.
+        Use `suppose` instead, unless a search moves many pods back and forth, as `Removal` does. The caller must undo
+        this with `show` in the same scheduling cycle. Groups and quota usage are not updated.
         """
         if self.is_dry_run and (row := self.table.row_of(pod.pod.spec.node_name)) is not None:
             self._order_before_hiding.setdefault(row, list(self.table.pods(row)))

@@ -13,7 +13,7 @@ from berth.api.meta import ObjectMeta
 from berth.api.owner_groups import OWNER_VERSIONS, minimum_of
 from berth.api.pod import Pod
 from berth.api.topology import LEVEL_ANNOTATION, READ_ANNOTATIONS, SEGMENT_LEVEL_ANNOTATION
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.expected_growth import OWNERS
 
 _KUEUE_PREFIX: Final = "kueue.x-k8s.io/"
@@ -29,7 +29,7 @@ _MIN_SIMILARITY: Final = 0.85  # matches a key with two wrong letters, but no ot
 _LONGEST_TYPO: Final = 40  # letters; the comparison is slow for long keys
 
 
-def ignored_topology_warnings(cluster: Cluster, pod: Pod) -> Iterator[str]:
+def ignored_topology_warnings(cluster: ClusterView, pod: Pod) -> Iterator[str]:
     """Yield a warning for each ignored topology annotation or label on a pod, its owners or its PodGroup.
 
     There is no warning if the request takes effect anyway: Kueue or Volcano's PodGroup enforces it, or the intended
@@ -56,7 +56,7 @@ def ignored_topology_warnings(cluster: Cluster, pod: Pod) -> Iterator[str]:
                 yield f"The {noun} {key} of {place} has no effect: {advice}"
 
 
-def _awaits_group(cluster: Cluster, kind: str, owner: ObjectMeta) -> bool:
+def _awaits_group(cluster: ClusterView, kind: str, owner: ObjectMeta) -> bool:
     """Return True if `berth operator` will create a PodGroup for *owner*, and copy Berth's annotations to it."""
     return cluster.groups.groups_for_owners and kind in OWNER_VERSIONS and minimum_of(owner) != 1
 

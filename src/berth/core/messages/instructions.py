@@ -1,6 +1,6 @@
 """The output of `Scheduler.handle`: I/O that the caller must perform for the core, in the given order."""
 
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 
@@ -85,8 +85,12 @@ ObjectRequest = CreateObject | PatchObject | DeleteObject
 WriteRequest = BindPod | PatchPodStatus | DeletePod | ObjectRequest
 
 
+NO_ANSWER: Final = 0
+"""The id of a `Write` whose result nobody waits for, and of an `Answered` that belongs to no request."""
+
+
 class Write(msgspec.Struct, frozen=True):
-    """Send a request to the API server, and report the result in an `Answered` event. An *id* of 0 needs no report."""
+    """Send a request to the API server, and report the result in an `Answered` event, unless *id* is `NO_ANSWER`."""
 
     id: int
     request: WriteRequest

@@ -26,7 +26,7 @@ from berth.core.queueing.shortage import Shortage
 NO_BACKOFF: Final = -math.inf
 
 
-class QueueEntry(msgspec.Struct, eq=False, weakref=True):
+class QueueEntry(msgspec.Struct, eq=False):
     """A pending pod or pod group, with its queueing state. Times are seconds since 1970.
 
     Attributes:

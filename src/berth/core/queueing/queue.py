@@ -40,7 +40,6 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.jobs.needed_members import needed_of_tree
 from berth.core.cluster.jobs.seniority import job_queued_at_s
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.reservations.node_reservations import NodeReservations
 from berth.core.cluster.stores.objects import Kind
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import (
@@ -111,7 +110,7 @@ class SchedulingQueue:
         self._observer = observer
         self.in_flight = InFlight(observer)
         self.reports = Reports()
-        self.reservations = NodeReservations(cluster.nominations, cluster.preemptions)
+        self.reservations = cluster.reservations
         self._hooks: QueueHooks = NoHooks()
         self._without_data: dict[QueueEntry, None] = {}  # until the plugins of their profile have data
         self.stale = StaleKinds(cluster)

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from berth.api.durations import Duration
 from berth.api.meta import PodUid
 from berth.core.cluster.cache import CacheError, Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
@@ -29,7 +30,7 @@ from berth.core.framework.status import SUCCESS, Status, error
 from berth.core.framework.traits import Checks
 from berth.core.log_lines import schedule_one as log_lines
 from berth.core.log_lines.few_warnings import FewWarnings
-from berth.core.messages.instructions import PatchPodStatus, RecordEvent, Write
+from berth.core.messages.instructions import NO_ANSWER, PatchPodStatus, RecordEvent, Write
 from berth.core.messages.metrics_observer import Steps
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.batch_hooks import BatchHooks
@@ -38,7 +39,7 @@ from berth.core.scheduling.coroutine_runner import Task, TimedWait
 from berth.core.scheduling.failures import handle_failure
 from berth.core.scheduling.multi_scheduler.binding_wait import nomination_elsewhere
 from berth.core.scheduling.multi_scheduler.other_schedulers import OtherSchedulers
-from berth.core.scheduling.multi_scheduler.single_node_check import as_if, run_on_node
+from berth.core.scheduling.multi_scheduler.single_node_check import run_on_node
 from berth.core.scheduling.resizes import sync_resize
 from berth.core.scheduling.spread_waits import spread_relaxed_event
 from berth.core.scheduling.waiting.held_pods import wait_until_fresh
@@ -71,7 +72,7 @@ class AssumedPod(msgspec.Struct, frozen=True, eq=False):
     feasible_nodes: int
     extenders: ExtenderQueries | None = None
 
-    def gang(self, cluster: Cluster) -> Group | None:
+    def gang(self, cluster: ClusterView) -> Group | None:
         """Return the top-level group of the pod if other members may need the pod to be bound, or else None."""
         group = cluster.group_of(self.info.pod)
         is_needed = group is not None and (group.spec.min_count > 1 or group.spec.parent is not None)
@@ -95,7 +96,7 @@ class AssumedPod(msgspec.Struct, frozen=True, eq=False):
         if row is None:
             return f"{_NODE_CHANGED}: {node_is_gone(self.node_name)}"
         skipped = self.profile.traits.keys() - self.profile.checking(*_RECHECKED)
-        with as_if(cluster, [self.info]):
+        with cluster.suppose(without=[self.info]):
             status = run_on_node(cluster, self.profile, skipped, self.info.on(""), row)
         return f"{_NODE_CHANGED}: {self.node_name}: {status.message}" if status.rejected else ""
 
@@ -234,7 +235,9 @@ class Bindings:
         status = run_pre_bind_pre_flight(placement.profile, placement.state, placement.info, placement.node_name)
         placement.steps.ran("PreBindPreFlight", status.code.label, start_s)
         if status.ok or (status.skipped and placement.permit.waits):
-            self._tasks.emit(Write(0, PatchPodStatus(placement.info.pod, nominated_node_name=placement.node_name)))
+            self._tasks.emit(
+                Write(NO_ANSWER, PatchPodStatus(placement.info.pod, nominated_node_name=placement.node_name))
+            )
         return status
 
     async def wait(self, placement: AssumedPod) -> Status:

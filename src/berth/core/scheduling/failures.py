@@ -10,7 +10,7 @@ import logging
 from berth.api.pod import Pod
 from berth.core.framework.status import unschedulable
 from berth.core.log_lines import schedule_one as log_lines
-from berth.core.messages.instructions import RecordEvent, Write
+from berth.core.messages.instructions import NO_ANSWER, RecordEvent, Write
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.queue import QueueError
 from berth.core.scheduling.core_state import CoreState
@@ -54,7 +54,7 @@ def handle_failure(core: CoreState, entry: QueueEntry, failure: Failure) -> None
     # Do not patch a deleted pod, because a bound pod may have its name by now. A pod in a resize stays scheduled.
     if newest is not None and not entry.is_resize:
         follows_generation = core.features.behaviours.condition_follows_generation
-        core.tasks.emit(Write(0, failure.patch(newest, follows_generation=follows_generation)))
+        core.tasks.emit(Write(NO_ANSWER, failure.patch(newest, follows_generation=follows_generation)))
 
 
 def requeue(core: CoreState, entry: QueueEntry, failure: Failure) -> bool:
@@ -86,7 +86,7 @@ def report_gated(core: CoreState, pod: Pod, reason: ConditionReason, message: st
     """Report in an event and a condition why a gated pod gets no scheduling attempt, and clear its nomination."""
     core.cluster.nominations.delete(pod.uid)  # a gated pod cannot use the resources that it preempted for
     core.tasks.emit(failed_scheduling(pod, message))
-    core.tasks.emit(Write(0, Failure(unschedulable(message), rejection=reason).patch(pod)))
+    core.tasks.emit(Write(NO_ANSWER, Failure(unschedulable(message), rejection=reason).patch(pod)))
 
 
 def reason_by_pre_filter(core: CoreState, rejected: Rejected) -> ConditionReason | None:

@@ -14,7 +14,7 @@ from berth.core.framework.user_plugin_messages import (
     PodsChanged,
     PreEnqueueFailed,
 )
-from berth.core.messages.instructions import Write
+from berth.core.messages.instructions import NO_ANSWER, Write
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import Task
@@ -138,7 +138,7 @@ class UserPlugins:
         if entry is None or not entry.gated or entry.uid != notice.pod.uid:
             return
         tasks.emit(failed_scheduling(entry.pod, notice.message))
-        tasks.emit(Write(0, Failure(error(notice.message), nominated_node_name=None).patch(entry.pod)))
+        tasks.emit(Write(NO_ANSWER, Failure(error(notice.message), nominated_node_name=None).patch(entry.pod)))
         self._retrying.add(entry.uid)
         await tasks.sleep_until(tasks.now_s + _PRE_ENQUEUE_RETRY_S)
         self._retrying.remove(entry.uid)

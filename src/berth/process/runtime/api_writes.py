@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, Protocol
 from urllib.parse import quote
 
 import msgspec
@@ -24,7 +24,7 @@ from berth.core.messages.instructions import (
     RecordEvent,
     Write,
 )
-from berth.kube.dispatcher import Dispatcher, PatchOutcome, PatchResult
+from berth.kube.dispatcher import BindingChecks, Dispatcher, PatchOutcome, PatchResult
 from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError, ServerError, TooManyRequestsError
 from berth.kube.event_recorder import EventRecorder
 from berth.kube.post_binding import BindResult, UnsuitableNodeError
@@ -34,23 +34,38 @@ from berth.kube.transport import JSON, MERGE_PATCH, STRATEGIC_MERGE_PATCH
 _LOG = logging.getLogger(__name__)
 
 
-class ApiWrites:
-    """Performs the core's writes to the API server. *is_leader* is True while this replica certainly leads.
+class BindingGuard(Protocol):
+    """Decides whether the binding of the pod with a given uid is still safe to send."""
 
-    Attributes:
-        must_binding_wait: True while the binding of the pod with this uid must not be sent yet.
-        recheck_node: returns why that binding must not be sent any more, or "".
-        on_binding_interrupted: called if that binding gets no answer or a server error.
+    def must_wait(self, uid: PodUid, /) -> bool:
+        """Return True while the binding must not be sent yet."""
+
+    def recheck_node(self, uid: PodUid, /) -> str:
+        """Return why the binding must not be sent any more, or ""."""
+
+    def add(self, uid: PodUid, /) -> None:
+        """Record that the binding has got no answer, or a server error."""
+
+
+class ApiWrites:
+    """Performs the core's writes to the API server.
+
+    *is_leader* is True while this replica certainly leads. *on_event* is told of each event that is recorded.
     """
 
-    def __init__(self, dispatcher: Dispatcher, recorder: EventRecorder, is_leader: Callable[[], bool]) -> None:
+    def __init__(
+        self,
+        dispatcher: Dispatcher,
+        recorder: EventRecorder,
+        is_leader: Callable[[], bool],
+        guard: BindingGuard,
+        on_event: Callable[[RecordEvent], None] | None = None,
+    ) -> None:
         self._dispatcher = dispatcher
         self._recorder = recorder
         self._is_leader = is_leader
-        self.on_event: Callable[[RecordEvent], None] | None = None
-        self.must_binding_wait: Callable[[PodUid], bool] = lambda _uid: False
-        self.recheck_node: Callable[[PodUid], str] = lambda _uid: ""
-        self.on_binding_interrupted: Callable[[PodUid], None] = lambda _uid: None
+        self._guard = guard
+        self._on_event = on_event
 
     async def send(self, write: Write, on_slow: Callable[[], None]) -> Answered:
         request = write.request
@@ -77,8 +92,8 @@ class ApiWrites:
         return self._is_leader()
 
     def record_event(self, event: RecordEvent) -> None:
-        if self.on_event is not None:
-            self.on_event(event)
+        if self._on_event is not None:
+            self._on_event(event)
         regarding = event.regarding
         if not isinstance(regarding, ObjectReference):
             meta = regarding.metadata
@@ -131,11 +146,13 @@ class ApiWrites:
             meta.name,
             uid,
             request.node_name,
-            lambda: self._is_leader() and not self.must_binding_wait(uid),
+            BindingChecks(
+                lambda: self._is_leader() and not self._guard.must_wait(uid),
+                partial(self._guard.recheck_node, uid),
+                partial(self._guard.add, uid),
+            ),
             on_slow,
             request.annotations,
-            recheck_node=partial(self.recheck_node, uid),
-            on_interruption=partial(self.on_binding_interrupted, uid),
         )
         if outcome.result is BindResult.BOUND:
             return Answered(write_id)

@@ -13,8 +13,9 @@ from collections.abc import Sequence
 
 from berth.api.meta import PodUid
 from berth.core.batch.quotas.quotas import quotas_of
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.group import Group
+from berth.core.dry_runs import DryRunScheduler
 from berth.core.scheduler import AssumedPod, Scheduler
 
 
@@ -82,17 +83,18 @@ class InterruptedBindings:
         dry_runs = self._scheduler.dry_runs()
         with dry_runs.asking():
             if unit.root is not None and unit.verdict is None:  # once for all members, to avoid quadratic time
-                unit.verdict = self._recheck_gang(dry_runs.cluster, unit.root, unit)
-            return _recheck(dry_runs.cluster, unit.placements[uid]) or unit.verdict or ""
+                unit.verdict = self._recheck_gang(dry_runs, unit.root, unit)
+            return _recheck(dry_runs, unit.placements[uid]) or unit.verdict or ""
 
-    def _recheck_gang(self, cluster: Cluster, root: Group, unit: _Unit) -> str:
+    def _recheck_gang(self, dry_runs: DryRunScheduler, root: Group, unit: _Unit) -> str:
         """Return why all members of a gang must be released, or "" if the gang may go on or has a bound member."""
+        cluster = dry_runs.cluster
         running = {uid: each for uid, each in unit.placements.items() if each in self._scheduler.placements}
         scheduled = (pod.uid for group in cluster.groups.tree(root) for pod in group.scheduled_members())
         if not all(uid in running and cluster.is_assumed(uid) for uid in scheduled):
             return ""
         for each in sorted(running.values(), key=lambda each: each.info.key):
-            if message := _recheck(cluster, each):
+            if message := _recheck(dry_runs, each):
                 return f"released with its pod group, because for {each.info.pod.metadata.name}, {message}"
             if (group := cluster.group_of(each.info.pod)) and group.missing:
                 return "released with its pod group, which fell below its minimum while the binding was interrupted"
@@ -103,11 +105,11 @@ class InterruptedBindings:
         self._units = {uid: unit for uid, unit in self._units.items() if unit.placements[uid] in running}
 
 
-def _recheck(cluster: Cluster, placement: AssumedPod) -> str:
-    return placement.recheck_node(cluster) or _recheck_quota(cluster, placement)
+def _recheck(dry_runs: DryRunScheduler, placement: AssumedPod) -> str:
+    return dry_runs.recheck_node(placement) or _recheck_quota(dry_runs.cluster, placement)
 
 
-def _recheck_quota(cluster: Cluster, placement: AssumedPod) -> str:
+def _recheck_quota(cluster: ClusterView, placement: AssumedPod) -> str:
     quotas = quotas_of(cluster)
     uid = placement.info.uid
     excess = quotas.limits.exceeded_by_placed(uid) if quotas.is_on and cluster.is_assumed(uid) else None

@@ -35,6 +35,7 @@ from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.failing_watches import report_failing_watches
 from berth.process.runtime.ignored_objects import LeftOut
 from berth.process.runtime.informers import Informers
+from berth.process.runtime.interrupted_bindings import InterruptedBindings
 from berth.process.runtime.leadership import Leadership
 from berth.process.runtime.namespace_list_writer import NamespaceListWriter
 from berth.process.runtime.rate_limit_warnings import Slowdowns
@@ -102,10 +103,12 @@ class Process:
             config, session, self._recorder, client_metrics, clock, self._schedule, self._catch_up
         )
         self.leadership.slowed = lambda: self._slowdowns.latest
-        writes = self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain)
-        self.decisions = _recent_decisions(writes, clock) if options.ui else None
+        self.decisions = _recent_decisions(clock) if options.ui else None
+        interrupted = InterruptedBindings(self.scheduler)
+        on_event = None if self.decisions is None else self.decisions.take
+        self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain, interrupted, on_event)
         self.steady_clock = SteadyClock(clock)
-        self._loop = SchedulerLoop(self.scheduler, writes, self.steady_clock.clock)
+        self._loop = SchedulerLoop(self.scheduler, self._writes, interrupted, self.steady_clock.clock)
         self._past_use = UsageHistoryStore(session, self.scheduler, self._loop.take, self.leadership.is_certain, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
         self.informers = Informers(session, self.scheduler, self._loop.take, self._loop.set_stale, left_out, clock)
@@ -229,12 +232,10 @@ class Process:
         return self._dispatcher.backlog >= _BUSY
 
 
-def _recent_decisions(writes: ApiWrites, clock: Clock) -> "RecentDecisions":
+def _recent_decisions(clock: Clock) -> "RecentDecisions":
     from berth.process.runtime.recent_decisions import RecentDecisions  # noqa: PLC0415 - most processes serve no web page
 
-    decisions = RecentDecisions(clock)
-    writes.on_event = decisions.take
-    return decisions
+    return RecentDecisions(clock)
 
 
 def _settings(options: RunOptions, clock: Clock) -> SchedulerSettings:

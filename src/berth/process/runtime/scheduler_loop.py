@@ -25,6 +25,7 @@ from berth.core.messages.core_events import (
     WriteResult,
 )
 from berth.core.messages.instructions import (
+    NO_ANSWER,
     CallExtender,
     CallPlugin,
     CancelWrite,
@@ -58,14 +59,11 @@ class SchedulerLoop:
         calls_under_way: the number of unanswered calls of extenders and of users' plugins.
     """
 
-    def __init__(self, scheduler: Scheduler, writes: ApiWrites, clock: Clock) -> None:
+    def __init__(self, scheduler: Scheduler, writes: ApiWrites, interrupted: InterruptedBindings, clock: Clock) -> None:
         self.calls_under_way = 0
         self._scheduler = scheduler
         self._writes = writes
-        self._interrupted = InterruptedBindings(scheduler)
-        writes.must_binding_wait = self._interrupted.must_wait
-        writes.recheck_node = self._interrupted.recheck_node
-        writes.on_binding_interrupted = self._interrupted.add
+        self._interrupted = interrupted
         self._clock = clock  # its wall time must not jump, or backoffs would change their length
         self._may_have_work = asyncio.Event()
         self._requests: dict[int, asyncio.Task[None]] = {}
@@ -175,7 +173,7 @@ class SchedulerLoop:
                 self._writes.record_event(instruction)
             case CancelWrite():
                 self._requests.pop(instruction.id).cancel()
-            case Write(0, PatchPodStatus() as patch):  # thousands may be queued, so they get no task
+            case Write(write_id, PatchPodStatus() as patch) if write_id == NO_ANSWER:  # too many for a task each
                 self._writes.queue_patch(patch)
             case _:
                 self._requests[instruction.id] = asyncio.create_task(self._answer(instruction))

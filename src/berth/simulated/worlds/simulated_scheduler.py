@@ -216,7 +216,7 @@ class SimulatedScheduler:
 
     def _has_timed_user_rejections(self) -> bool:
         names = {each.name for each in adapters_of(self.scheduler.profiles.values()) if each.changes_with_time}
-        entries = self.scheduler.dry_runs().queue.sub_queues if names else ()
+        entries = self.scheduler.dry_runs().queue if names else ()
         return any(entry.gating_plugin in names or not names.isdisjoint(entry.rejecting_plugins) for entry in entries)
 
     def _awaits_data(self) -> bool:

@@ -20,7 +20,7 @@ from berth.api.storage import (
     PersistentVolumeClaim,
     StorageClass,
 )
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.stores.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS
 from berth.core.cluster.table.volumes import claims_of
 from berth.core.dry_runs import DryRunScheduler
@@ -62,7 +62,7 @@ def volume_claims(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Iterat
             yield Fact(name, f"bound to {claim.spec.volume_name}" if claim.is_bound else "not bound"), ""
 
 
-def _being_deleted(cluster: Cluster, claim: PersistentVolumeClaim, pod: Pod) -> tuple[str, str]:
+def _being_deleted(cluster: ClusterView, claim: PersistentVolumeClaim, pod: Pod) -> tuple[str, str]:
     """Return the description and advice for a terminating PVC.
 
     The PVC remains while a scheduled pod uses it. Afterwards the reclaim policy Delete destroys its volume, so the
@@ -81,7 +81,7 @@ def _being_deleted(cluster: Cluster, claim: PersistentVolumeClaim, pod: Pod) -> 
     return text, f"first run {command}, or its data is destroyed with the claim; only then {then}"
 
 
-def users_of(cluster: Cluster, pod: Pod, claim: str) -> Iterator[Pod]:
+def users_of(cluster: ClusterView, pod: Pod, claim: str) -> Iterator[Pod]:
     """Yield the other scheduled pods in the namespace of *pod* that use the PVC named *claim*.
 
     Only the cluster's first 20,000 scheduled pods are checked, because scheduling pauses during the scan.
@@ -97,13 +97,13 @@ def _is_enabled(dry_runs: DryRunScheduler, plugin: str) -> bool:
     return any(plugin in each.plugins for each in dry_runs.profiles.values())
 
 
-def _similar_claim(cluster: Cluster, name: str, namespace: str, viewer: Viewer) -> str:
+def _similar_claim(cluster: ClusterView, name: str, namespace: str, viewer: Viewer) -> str:
     claims = islice(cluster.objects.list(PERSISTENT_VOLUME_CLAIM, namespace), _MOST_READ)
     similar = get_close_matches(name, [each.metadata.name for each in claims], 1, 0.8) if viewer.sees_nodes else []
     return f', but "{similar[0]}" does' if similar else ""
 
 
-def _state_of(cluster: Cluster, claim: PersistentVolumeClaim, viewer: Viewer) -> tuple[str, str]:
+def _state_of(cluster: ClusterView, claim: PersistentVolumeClaim, viewer: Viewer) -> tuple[str, str]:
     volume = claim.spec.volume_name
     storage_class = cluster.objects.get(STORAGE_CLASS, claim.class_name)
     if volume and cluster.assumed_volumes.get(volume) is None:
@@ -120,7 +120,7 @@ def _state_of(cluster: Cluster, claim: PersistentVolumeClaim, viewer: Viewer) ->
 
 
 def _why_unbound(
-    cluster: Cluster, claim: PersistentVolumeClaim, storage_class: StorageClass | None, viewer: Viewer
+    cluster: ClusterView, claim: PersistentVolumeClaim, storage_class: StorageClass | None, viewer: Viewer
 ) -> tuple[str, str]:
     """Return the description and advice for a PVC that should be bound before its pod is scheduled, but is not."""
     if storage_class and _provisions(storage_class) and not claim.spec.volume_name:
@@ -134,7 +134,7 @@ def _why_unbound(
     return _without_storage_class(cluster, claim, unsuitable, viewer)
 
 
-def _of_named_volume(cluster: Cluster, claim: PersistentVolumeClaim, unsuitable: str) -> tuple[str, str]:
+def _of_named_volume(cluster: ClusterView, claim: PersistentVolumeClaim, unsuitable: str) -> tuple[str, str]:
     """Return the description and advice for an unbound PVC with ``volumeName``, to which no other volume can bind.
 
     *unsuitable* is the result of `unsuitable_volume`.
@@ -176,14 +176,14 @@ def _fields_to_match(volume: PersistentVolume, claim: PersistentVolumeClaim) -> 
     return fields
 
 
-def _has_static_volumes(cluster: Cluster, class_name: str) -> bool:
+def _has_static_volumes(cluster: ClusterView, class_name: str) -> bool:
     """Return True if a volume has this class. Statically provisioned volumes need no StorageClass object."""
     volumes = islice(cluster.objects.list(PERSISTENT_VOLUME), _MOST_READ)
     return bool(class_name) and any(each.class_name == class_name for each in volumes)
 
 
 def _without_storage_class(
-    cluster: Cluster, claim: PersistentVolumeClaim, unsuitable: str, viewer: Viewer
+    cluster: ClusterView, claim: PersistentVolumeClaim, unsuitable: str, viewer: Viewer
 ) -> tuple[str, str]:
     """Return the description and advice for an unbound PVC that names a missing StorageClass, or none."""
     classes = sorted(each.metadata.name for each in cluster.objects.list(STORAGE_CLASS)) if viewer.sees_nodes else []
@@ -214,7 +214,7 @@ def _no_volume_from(storage_class: StorageClass | None) -> tuple[str, str]:
     return f"the provisioner {storage_class.provisioner} has made no volume for it", advice
 
 
-def no_provisioner(cluster: Cluster, claim: PersistentVolumeClaim) -> str:
+def no_provisioner(cluster: ClusterView, claim: PersistentVolumeClaim) -> str:
     """Return a clause if the claim's StorageClass creates no volumes, or else an empty string."""
     storage_class = cluster.objects.get(STORAGE_CLASS, claim.class_name)
     if storage_class is None or _provisions(storage_class):
@@ -222,7 +222,7 @@ def no_provisioner(cluster: Cluster, claim: PersistentVolumeClaim) -> str:
     return f'the StorageClass "{claim.class_name}" has no provisioner, so an admin must create a volume for each claim'
 
 
-def awaited_volume(cluster: Cluster, pod: Pod) -> tuple[Fact, str] | None:
+def awaited_volume(cluster: ClusterView, pod: Pod) -> tuple[Fact, str] | None:
     """Return (state, advice) for the pod's first claim that has a selected node but no volume yet, or None."""
     for use in claims_of(pod, pod.spec.volumes):
         claim = cluster.assumed_claims.get(use.name, pod.metadata.namespace)
@@ -234,7 +234,7 @@ def awaited_volume(cluster: Cluster, pod: Pod) -> tuple[Fact, str] | None:
     return None
 
 
-def unsuitable_volume(cluster: Cluster, claim: PersistentVolumeClaim, viewer: Viewer) -> str:
+def unsuitable_volume(cluster: ClusterView, claim: PersistentVolumeClaim, viewer: Viewer) -> str:
     """Describe why the most similar PersistentVolume cannot bind to the PVC, as in "the volume a has only 5Gi of 10Gi".
 
     The candidates are the volume that the claim names, or else the unbound volumes, among the cluster's first 1000.

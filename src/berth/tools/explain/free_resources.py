@@ -16,7 +16,7 @@ from berth.api.pod import Container, Pod
 from berth.api.quantity import nano_value
 from berth.api.requests import CPU, HUGE_PAGES_PREFIX, is_extended, quantity_text
 from berth.core.batch.waiting.empty_node_fit import node_fit
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.columns import Amounts, Rows
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.table.daemon_requests import daemon_requests
@@ -89,7 +89,7 @@ def is_larger_than_suitable_nodes(table: NodeTable, pod: PodInfo) -> bool:
 class FreeResources:
     """Describes which resources the nodes lack for one pod. Resources reserved for nominated pods count as used."""
 
-    def __init__(self, cluster: Cluster, verdicts: Verdicts, viewer: Viewer) -> None:
+    def __init__(self, cluster: ClusterView, verdicts: Verdicts, viewer: Viewer) -> None:
         self._cluster = cluster
         self._verdicts = verdicts
         self._table = verdicts.table

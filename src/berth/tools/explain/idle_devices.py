@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.table.node_view import NodeView
 from berth.core.plugins.node_resources.shortages import ManyNodes
 
@@ -16,7 +16,7 @@ class IdleDevices(NamedTuple):
     reserved: int
 
 
-def on_reserved_nodes(cluster: Cluster, resource: str) -> dict[int, IdleDevices]:
+def on_reserved_nodes(cluster: ClusterView, resource: str) -> dict[int, IdleDevices]:
     """Return the idle devices of each node that has a reservation for them, by its index in the node table."""
     wanted = {}
     for name in cluster.nominations.nodes():
@@ -33,7 +33,7 @@ def on_reserved_nodes(cluster: Cluster, resource: str) -> dict[int, IdleDevices]
     return {row: IdleDevices(amount, min(amount, wanted[row])) for row, amount in amounts}
 
 
-def idle_text(cluster: Cluster, resource: str, idle: int, total: int, cordoned: int = 0) -> str:
+def idle_text(cluster: ClusterView, resource: str, idle: int, total: int, cordoned: int = 0) -> str:
     """Say how many of the cluster's *total* devices are idle, and how many of those are reserved.
 
     *cordoned* of the *idle* devices are on cordoned nodes, and do not count. The text never says "free", because a copy

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import cached_property
 
 from berth.api.pod import Pod
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.group import Group
 
 Owner = tuple[str, str]
@@ -31,7 +31,7 @@ def job_name(job: Group | Owner, member: Pod, owner_of: Callable[[Pod], Owner]) 
 class JobNames:
     """Finds the names of pod groups in the list of jobs. An instance describes one state of the cluster."""
 
-    def __init__(self, cluster: Cluster, owner_of: Callable[[Pod], Owner]) -> None:
+    def __init__(self, cluster: ClusterView, owner_of: Callable[[Pod], Owner]) -> None:
         self._groups = cluster.groups
         self._owner_of = owner_of
 

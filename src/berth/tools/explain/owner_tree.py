@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from berth.api.job_operators import API_VERSIONS, CUSTOM_KINDS
 from berth.api.json_objects import JsonObject, items
 from berth.simulated.controllers.state import Id, full_kind, id_of
 
@@ -47,13 +48,12 @@ def implied_part(job: JsonObject) -> JsonObject | None:
     A tenant may be allowed to read the job but not this part. The stub has no UID, and the job's creation time.
     """
     meta = job["metadata"]
-    match job:
-        case {"kind": "TrainJob"}:
-            head = {"apiVersion": "jobset.x-k8s.io/v1alpha2", "kind": "JobSet"}
-            name = meta["name"]
-        case {"kind": "RayJob", "status": {"rayClusterName": str(name)}}:
-            head = {"apiVersion": "ray.io/v1", "kind": "RayCluster"}
-        case _:
-            return None
+    kind = CUSTOM_KINDS.get(job.get("kind", ""))
+    if kind is None or not kind.part:
+        return None
+    status = job.get("status")
+    name = isinstance(status, dict) and status.get(kind.part_name_field) if kind.part_name_field else meta["name"]
+    if not isinstance(name, str):
+        return None
     inherited = {field: meta[field] for field in ("namespace", "creationTimestamp") if field in meta}
-    return {**head, "metadata": {"name": name, **inherited}}
+    return {"apiVersion": API_VERSIONS[kind.part], "kind": kind.part, "metadata": {"name": name, **inherited}}

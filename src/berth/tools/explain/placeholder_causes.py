@@ -8,7 +8,6 @@ which would count the same resources twice.
 
 import re
 from collections.abc import Iterable, Sequence
-from contextlib import ExitStack
 from typing import Final
 
 from msgspec.structs import replace
@@ -16,13 +15,12 @@ from msgspec.structs import replace
 from berth.api.meta import ObjectMeta
 from berth.api.placeholders import FOR_POD
 from berth.api.pod import Pod
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.pods import PodInfo
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.profile import Profile
 from berth.core.plugins.gang_plugins import GANG_PLUGINS
 from berth.core.registry import IN_TREE
-from berth.core.scheduling.dry_run_verdicts import Verdicts
 from berth.tools.explain.document import KEPT_ROOM, Because
 from berth.tools.explain.filter_rejections import Obstacle
 from berth.tools.explain.formatting import OTHER_TEAM, Viewer, listed
@@ -65,16 +63,12 @@ def of_placeholders(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Obst
     nominated = _competing_nominations(
         cluster, pod, ((each.pod, nominations.node_of(each.uid) or "") for each in nominations.pods())
     )
-    with ExitStack() as undo:
-        for each in _being_bound(cluster, placeholders):
-            cluster.hide(each)
-            undo.callback(cluster.show, each)
-        _show(cluster, nominated, undo)
+    with dry_runs.suppose(without=_being_bound(cluster, placeholders), added=nominated):
         nodes = _fitting_nodes(dry_runs, pod)
         blocking = [each.pod for each in placeholders if each.pod.spec.node_name in nodes]
-        _show(cluster, placeholders, undo)
-        if not blocking or _fitting_nodes(dry_runs, pod):
-            return None
+        with dry_runs.suppose(added=placeholders):
+            if not blocking or _fitting_nodes(dry_runs, pod):
+                return None
     return _obstacle(pod, blocking, viewer)
 
 
@@ -95,7 +89,7 @@ def _mirrored(placeholder: Pod) -> Pod | None:
     return Pod(metadata=ObjectMeta(namespace=found[1], name=found[2])) if found else None
 
 
-def _competing_nominations(cluster: Cluster, pod: Pod, nominations: Iterable[tuple[Pod, str]]) -> list[PodInfo]:
+def _competing_nominations(cluster: ClusterView, pod: Pod, nominations: Iterable[tuple[Pod, str]]) -> list[PodInfo]:
     """Return the nominated pods that count against *pod*: those of the same scheduler with at least its priority.
 
     *nominations* are (pod, node name) pairs. Each returned pod is assigned to its nominated node.
@@ -108,7 +102,7 @@ def _competing_nominations(cluster: Cluster, pod: Pod, nominations: Iterable[tup
     ]
 
 
-def _being_bound(cluster: Cluster, placeholders: Sequence[PodInfo]) -> list[PodInfo]:
+def _being_bound(cluster: ClusterView, placeholders: Sequence[PodInfo]) -> list[PodInfo]:
     """Return the pods that are already assumed or bound on the node that a placeholder pod reserves for them.
 
     Such a pod and its placeholder would count the same resources twice. An assumed pod looks bound in a dump, so every
@@ -120,16 +114,10 @@ def _being_bound(cluster: Cluster, placeholders: Sequence[PodInfo]) -> list[PodI
     return [each for node, each in near if (node, each.key) in wanted and each.pod.status.phase != "Running"]
 
 
-def _show(cluster: Cluster, pods: Iterable[PodInfo], undo: ExitStack) -> None:
-    for each in pods:
-        cluster.show(each)
-        undo.callback(cluster.hide, each)
-
-
 def _fitting_nodes(dry_runs: DryRunScheduler, pod: Pod) -> set[str]:
     """Return the names of the nodes on which the pod passes all filters, ignoring the pods nominated to them."""
     info = dry_runs.cluster.info(replace(pod, spec=replace(pod.spec, priority=_ABOVE_ALL)))
-    verdicts = Verdicts(_profile(dry_runs, pod), dry_runs.cluster, info, dry_runs.progress)
+    verdicts = dry_runs.verdicts_in(_profile(dry_runs, pod), info)
     passed = (rows for rows, rejections in verdicts.kinds() if not (rejections or verdicts.of_pod))
     return {verdicts.table.name(row) for rows in passed for row in rows.tolist()}
 

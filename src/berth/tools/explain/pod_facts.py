@@ -5,14 +5,14 @@ from collections.abc import Iterator
 
 from berth.api.json_objects import parse_time, rfc3339_at
 from berth.api.pod import Pod
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.reservations.victim_policy import Preemptor
 from berth.core.dry_runs import DryRunResult, DryRunScheduler, QueueEntry
 from berth.core.framework.events import Action, ClusterEvent
 from berth.core.framework.preemption.dry_run import NO_VICTIMS
 from berth.core.framework.preemption.eligibility import terminating_victims
 from berth.core.scheduler import LEFTOVER_FLUSH_S
-from berth.core.scheduling.exports_for_tools import BACKOFF, UNSCHEDULABLE
+from berth.core.scheduling.exports_for_tools import UNSCHEDULABLE
 from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import (
     NO_EVICTION_HELPS,
@@ -26,31 +26,17 @@ from berth.tools.explain.formatting import Viewer, counted, duration_text, liste
 
 
 def queue_place(dry_runs: DryRunScheduler, pod: Pod) -> QueuePlace | None:
-    queue = dry_runs.queue
-    groups = dry_runs.cluster.groups
-    group = dry_runs.cluster.group_of(pod)
-    entry = queue.get(pod.key)
-    if entry is None:
-        return QueuePlace("pending") if queue.is_in_flight(pod.uid) else None
-    place = "gated" if entry.gated else queue.place_of(pod.key)
-    profile = entry.profile
-    latest_s = math.inf
-    if place == BACKOFF:
-        latest_s = entry.backoff_expiration_s + 1
-    elif place == UNSCHEDULABLE:
-        latest_s = (queue.batch_retries.futile.latest_retry_s(entry) // LEFTOVER_FLUSH_S + 1) * LEFTOVER_FLUSH_S
-    elif not entry.gated and group and (group_entry := queue.groups.get(groups.root(group).key)):
-        entry = group_entry
-        place, latest_s = queue.group_place(group_entry)
-        if latest_s == queue.batch_retries.futile.next_check_s(group_entry):
-            latest_s = queue.batch_retries.futile.latest_retry_s(group_entry)
-    events = dict.fromkeys(_requeue_events(dry_runs, entry, profile)) if place == UNSCHEDULABLE or entry.gated else {}
+    if (found := dry_runs.queue.place_of(pod, LEFTOVER_FLUSH_S)) is None:
+        return QueuePlace("pending") if dry_runs.queue.is_in_flight(pod) else None
+    place, entry, latest_s = found
+    awaits_event = place == UNSCHEDULABLE or entry.gated
+    events = dict.fromkeys(_requeue_events(dry_runs, entry, pod.spec.scheduler_name)) if awaits_event else {}
     return QueuePlace(place, _time_text(entry.timestamp_s), entry.attempts, tuple(events), _time_text(latest_s))
 
 
 def _requeue_events(dry_runs: DryRunScheduler, entry: QueueEntry, profile: str) -> Iterator[str]:
     plugins = {entry.gating_plugin} if entry.gated else entry.rejecting_plugins
-    for event in dry_runs.queue.hints.events_of(profile, plugins):
+    for event in dry_runs.queue.events_of(profile, plugins):
         is_any_update = Action.UPDATE in event.action
         for action in event.action:
             yield ClusterEvent(
@@ -111,7 +97,7 @@ def age_s(pod: Pod, now_s: float) -> float:
     return now_s - _seconds(pod.metadata.creation_timestamp, now_s)
 
 
-def group(cluster: Cluster, pod: Pod) -> Fact | None:
+def group(cluster: ClusterView, pod: Pod) -> Fact | None:
     found = cluster.group_of(pod)
     if found is None:
         return None
@@ -125,7 +111,7 @@ def group(cluster: Cluster, pod: Pod) -> Fact | None:
     return Fact(found.name, f"{text}, {found.missing} must start together" if found.missing > 1 else text)
 
 
-def nomination(cluster: Cluster, pod: Pod, viewer: Viewer, now_s: float) -> Fact | None:
+def nomination(cluster: ClusterView, pod: Pod, viewer: Viewer, now_s: float) -> Fact | None:
     """Describe the pod's nominated node, and how long its preemption victims may still take to terminate.
 
     Return None if the pod is not nominated. The node's name is never redacted, because the pod's status shows it

@@ -15,7 +15,7 @@ from berth.core.batch.quotas.gpu_model_warnings import model_warnings
 from berth.core.batch.quotas.limits import quota_rejection_of
 from berth.core.batch.quotas.quotas import Quotas, quotas_of
 from berth.core.batch.quotas.summary import QueueSummary, summarize
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.group_specs import GroupKey
 from berth.core.cluster.reservations.message_formatting import workload_name
 from berth.core.dry_runs import DryRunScheduler, RankedQueue
@@ -139,7 +139,7 @@ def describe_queues(
     return Queues(QUEUES_VERSION, tuple(queues), tuple(faults), tuple(notes))
 
 
-def quota_notes(cluster: Cluster) -> list[str]:
+def quota_notes(cluster: ClusterView) -> list[str]:
     """Return warnings about invalid values in quota objects, and about quotas that do not match the cluster's nodes."""
     quotas = quotas_of(cluster)
     return [
@@ -164,7 +164,7 @@ def _blocked_queues(dry_runs: DryRunScheduler, in_line: Container[str]) -> dict[
     return blocked
 
 
-def _job_name(cluster: Cluster, key: str, names: JobNames | None) -> str:
+def _job_name(cluster: ClusterView, key: str, names: JobNames | None) -> str:
     group = cluster.groups.get(GroupKey(key))
     if group and names:
         return f"{names.of_group(group)} in {group.namespace}"

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from berth.api.pod import Pod
 from berth.api.pod_affinity import AffinityTerm
 from berth.api.requests import HUGE_PAGES_PREFIX, is_extended
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.wait_cause_messages import without_cause
 from berth.core.cluster.table.volumes import claims_of
@@ -74,7 +74,7 @@ def failed_binding(message: str) -> Obstacle | None:
     return Obstacle(Because("last-attempt"), clause, last_attempt.advice_on_plugin(message, ON_ERRORS))
 
 
-def unbound_claim(cluster: Cluster, pod: PodInfo, message: str) -> Obstacle | None:
+def unbound_claim(cluster: ClusterView, pod: PodInfo, message: str) -> Obstacle | None:
     """Name the claim and its StorageClass if *message* blames an unbound claim that the user can read, or else None."""
     if _UNBOUND not in message:
         return None

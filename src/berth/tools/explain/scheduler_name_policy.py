@@ -7,7 +7,7 @@ inferred from a namespace label, and from the annotations that they add to pods.
 from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.stores.kinds import NAMESPACE
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.dry_runs import DryRunScheduler
@@ -27,7 +27,7 @@ class SchedulerNamePolicy(NamedTuple):
     undoing: str
 
 
-def senders(cluster: Cluster, pod: Pod) -> list[SchedulerNamePolicy]:
+def senders(cluster: ClusterView, pod: Pod) -> list[SchedulerNamePolicy]:
     """Return the admission policies that would replace the default scheduler name in this pod."""
     found = []
     if profile := pod.metadata.annotations.get(SENT_TO_ANNOTATION):
@@ -45,7 +45,7 @@ def senders(cluster: Cluster, pod: Pod) -> list[SchedulerNamePolicy]:
     return [sender for sender in found if sender.profile != DEFAULT_SCHEDULER_NAME]
 
 
-def is_sent(cluster: Cluster, pod: Pod) -> bool:
+def is_sent(cluster: ClusterView, pod: Pod) -> bool:
     """Return True if the pod's `schedulerName` is one that an admission policy of the Helm chart would set for it."""
     return any(sender.profile == pod.spec.scheduler_name for sender in senders(cluster, pod))
 

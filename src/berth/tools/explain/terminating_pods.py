@@ -6,7 +6,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stores.kinds import REPLICA_SET
 from berth.core.dry_runs import DryRunResult, DryRunScheduler
@@ -53,21 +53,15 @@ def _fits_without(dry_runs: DryRunScheduler, pod: Pod, others: Sequence[PodInfo]
 
 def attempt_without(dry_runs: DryRunScheduler, pod: Pod, others: Sequence[PodInfo]) -> DryRunResult:
     """Try the pod, without preemption, as if the *others* had left their nodes. They still count for quotas."""
-    hidden = _on_known_nodes(dry_runs.cluster, others)
-    for each in hidden:
-        dry_runs.cluster.hide(each)
-    try:
+    with dry_runs.suppose(without=_on_known_nodes(dry_runs.cluster, others)):
         return dry_runs.attempt(pod, preempt=False)
-    finally:
-        for each in hidden:
-            dry_runs.cluster.show(each)
 
 
-def _on_known_nodes(cluster: Cluster, pods: Sequence[PodInfo]) -> list[PodInfo]:
+def _on_known_nodes(cluster: ClusterView, pods: Sequence[PodInfo]) -> list[PodInfo]:
     return [each for each in pods if cluster.node(each.pod.spec.node_name)]
 
 
-def _old_pods(cluster: Cluster, pod: Pod, placed: Sequence[PodInfo]) -> list[PodInfo]:
+def _old_pods(cluster: ClusterView, pod: Pod, placed: Sequence[PodInfo]) -> list[PodInfo]:
     meta = pod.metadata
     label = next((_VERSIONS.get(each.kind, "") for each in meta.owner_references if each.controller), "")
     if label not in meta.labels:
@@ -79,7 +73,7 @@ def _old_pods(cluster: Cluster, pod: Pod, placed: Sequence[PodInfo]) -> list[Pod
     return [each for each in others if workload_of(each.pod) == workload and _is_older(cluster, each.pod, pod)]
 
 
-def _is_older(cluster: Cluster, other: Pod, pod: Pod) -> bool:
+def _is_older(cluster: ClusterView, other: Pod, pod: Pod) -> bool:
     """Return True if *other* is of an older revision than *pod*. If a revision is unknown, compare creation times."""
     revisions = _revision(cluster, other), _revision(cluster, pod)
     if all(revisions):
@@ -87,7 +81,7 @@ def _is_older(cluster: Cluster, other: Pod, pod: Pod) -> bool:
     return (other.metadata.creation_timestamp or "") <= (pod.metadata.creation_timestamp or "")
 
 
-def _revision(cluster: Cluster, pod: Pod) -> int:
+def _revision(cluster: ClusterView, pod: Pod) -> int:
     name = next((each.name for each in pod.metadata.owner_references if each.controller), "")
     owner = cluster.objects.get(REPLICA_SET, name, pod.metadata.namespace)
     text = owner.metadata.annotations.get(_REVISION, "") if owner else ""

@@ -14,13 +14,12 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from berth.api import kueue, storage, topology, volcano
+from berth.api import job_operators, kueue, storage, topology, volcano
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, DeviceClass, OpaqueDeviceConfiguration, ResourceClaim
 from berth.api.meta import ApiStruct, Condition, ObjectMeta
 from berth.api.placeholders import FOR_POD
 from berth.api.pod import Pod
 from berth.api.spread_wait import RELAX_SPREAD_ANNOTATION
-from berth.core.cluster.jobs import operator_conventions, unreachable_minimum
 from berth.core.cluster.jobs.group_specs import ELASTIC_ANNOTATION
 from berth.core.cluster.reservations.wait_cause_messages import cause_in
 from berth.core.framework.preemption.victim_wait import victim_wait_in
@@ -44,8 +43,8 @@ PRESERVED_ANNOTATIONS: Final = frozenset(
         RELAX_SPREAD_ANNOTATION,
         CLAIM_PODS_ANNOTATION,
         SENT_TO_ANNOTATION,
-        *unreachable_minimum.READ_ANNOTATIONS,
-        *operator_conventions.READ_ANNOTATIONS,
+        *job_operators.CREATION_ORDER_ANNOTATIONS,
+        *job_operators.SIZE_ANNOTATIONS,
         *kueue.READ_ANNOTATIONS,
         kueue.POD_GROUP_KEY,
         kueue.PREBUILT_KEY,

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from berth.api import storage, topology
+from berth.api.job_operators import CREATION_ORDER_ANNOTATIONS
 from berth.api.json_objects import JsonObject, items, section
-from berth.core.cluster.jobs import unreachable_minimum
 from berth.core.cluster.jobs.group_specs import Form
 from berth.core.cluster.reservations.wait_cause_messages import OF_ANOTHER_NAMESPACE, OVERSIZED, cause_in
 from berth.core.cluster.stores.quota_kinds import VOLCANO_QUEUE
@@ -42,7 +42,7 @@ _KEYS_OF_TERMS: Final = frozenset(  # likewise for the values of these annotatio
         storage.MIGRATED_PLUGINS,
         CLAIM_PODS_ANNOTATION,
         SENT_TO_ANNOTATION,
-        *unreachable_minimum.READ_ANNOTATIONS,
+        *CREATION_ORDER_ANNOTATIONS,
     }
 )
 _CHOICE_FIELDS: Final = word_set("""

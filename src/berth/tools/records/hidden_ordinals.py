@@ -7,14 +7,14 @@ remain derived, such as the claim ``data-web-0``.
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from berth.api.job_operators import MEMBER_ROLES, OPERATORS
 from berth.api.json_objects import JsonObject, section
 from berth.api.meta import ObjectMeta
-from berth.core.cluster.jobs.operator_conventions import JOB_KINDS
 from berth.core.cluster.topology.ranks import rank_of
 
 _JOB_NAME: Final = "batch.kubernetes.io/job-name"
 _JOB_INDEX: Final = "batch.kubernetes.io/job-completion-index"
-_JOB_SET_INDEX: Final = "jobset.sigs.k8s.io/job-index"
+_REPLICA_LABELS: Final = frozenset(each.replica_label for each in OPERATORS if each.replica_label)
 
 
 def stems_in(lines: Iterable[JsonObject]) -> frozenset[str]:
@@ -43,8 +43,11 @@ def _stems_of_pod(pod: JsonObject) -> Iterator[str]:
     if last.isdecimal():  # it is the pod's rank in a gang, or its ordinal in a StatefulSet
         yield stem
     rank = rank_of(ObjectMeta(name=name, labels=labels))
-    if rank.role_number == 0 or _JOB_SET_INDEX in labels:  # a role's replicas count from 0, and are sorted by number
+    # A role's replicas count from 0, and are sorted by number.
+    if rank.role_number == 0 or not _REPLICA_LABELS.isdisjoint(labels):
         yield rank.role
     if _JOB_INDEX in labels:
         yield labels.get(_JOB_NAME, "")
-    yield from (labels.get(kind.label, "") for kind in JOB_KINDS if kind.index_label)  # its groups are OWNER-INDEX-...
+    yield from (
+        labels.get(kind.label, "") for kind in MEMBER_ROLES if kind.index_label
+    )  # its groups are OWNER-INDEX-...

@@ -11,10 +11,10 @@ from typing import Any, Final, get_args
 import msgspec.inspect
 
 from berth.api import kueue, topology, volcano
+from berth.api.job_operators import CUSTOM_KINDS, MEMBER_ROLES, OPERATORS, READ_LABELS
 from berth.api.owner_groups import NAME_PREFIX
 from berth.api.placeholders import PLACEHOLDER
 from berth.api.spread_wait import RELAX_SPREAD_ANNOTATION
-from berth.core.cluster.jobs.operator_conventions import JOB_KINDS
 from berth.core.config import plugin_args
 from berth.core.config.types import MULTI_POINT, KubeSchedulerConfiguration
 from berth.core.config.versions import ROWS
@@ -98,16 +98,12 @@ _NODE_LABELS: Final = word_set("""
     eks.amazonaws.com/nodegroup karpenter.sh/nodepool kops.k8s.io/instancegroup kubernetes.azure.com/agentpool
     worker.gardener.cloud/pool nvidia.com/gpu.product metadata.name kubernetes.io/metadata.name
 """)
-_POD_LABELS: Final = word_set("""
+_POD_LABELS: Final = READ_LABELS | word_set("""
     app.kubernetes.io/managed-by apps.kubernetes.io/pod-index statefulset.kubernetes.io/pod-name
     controller-revision-hash controller-uid job-name pod-template-generation pod-template-hash
     batch.kubernetes.io/controller-uid batch.kubernetes.io/job-completion-index batch.kubernetes.io/job-name
-    berth.dev/placeholder berth.dev/placeholder-of jobset.sigs.k8s.io/restart-attempt
+    berth.dev/placeholder berth.dev/placeholder-of scheduling.x-k8s.io/pod-group
     kueue.x-k8s.io/managed kueue.x-k8s.io/podset kueue.x-k8s.io/queue-name
-    leaderworkerset.sigs.k8s.io/group-index leaderworkerset.sigs.k8s.io/name leaderworkerset.sigs.k8s.io/worker-index
-    ray.io/group ray.io/node-type ray.io/replica-host-index ray.io/worker-group-replica-index
-    ray.io/worker-group-replica-name scheduling.x-k8s.io/pod-group
-    training.kubeflow.org/replica-index training.kubeflow.org/replica-type volcano.sh/task-index
 """)
 _TAINTS: Final = word_set("""
     node.kubernetes.io/disk-pressure node.kubernetes.io/memory-pressure node.kubernetes.io/network-unavailable
@@ -129,10 +125,9 @@ _SCHEDULERS: Final = word_set("""
     berth default-scheduler kai-scheduler volcano yunikorn
     gke.io/default-scheduler gke.io/optimize-utilization-scheduler
 """)
-_API_GROUPS: Final = word_set("""
-    apps batch policy batch.volcano.sh jobset.x-k8s.io kubeflow.org leaderworkerset.x-k8s.io metrics.k8s.io node.k8s.io
-    ray.io resource.k8s.io scheduling.k8s.io sparkoperator.k8s.io storage.k8s.io topology.node.k8s.io
-    topology.volcano.sh trainer.kubeflow.org workload.codeflare.dev kubescheduler.config.k8s.io
+_API_GROUPS: Final = frozenset(operator.group for operator in OPERATORS) | word_set("""
+    apps batch policy metrics.k8s.io node.k8s.io resource.k8s.io scheduling.k8s.io storage.k8s.io topology.node.k8s.io
+    topology.volcano.sh workload.codeflare.dev kubescheduler.config.k8s.io
 """)
 _OTHER_TERMS: Final = word_set("""
     kubernetes.io/job-controller resource.kubernetes.io/delete-protection readiness.k8s.io podgroups
@@ -163,7 +158,7 @@ GPU_MARK: Final = re.compile(r"gpu(mem|(milli)?core|tiles|monitoring)?|^(mem|(mi
 """The parts of a term's words by which `is_gpu` tells GPUs from other devices."""
 
 OPERATOR_WORDS: Final = frozenset(
-    word for kind in JOB_KINDS for word in (kind.needed_task, kind.late_task, kind.added_container) if word
+    word for kind in MEMBER_ROLES for word in (kind.needed_task, kind.late_task, kind.added_container) if word
 )
 OWNERS_GROUP: Final = rf"{NAME_PREFIX}[0-9a-f]{{8}}(?:-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}}"  # pods find it by a uid
 NAME_WORD: Final = re.compile("|".join((OWNERS_GROUP, "latest", *sorted(OPERATOR_WORDS))))
@@ -179,7 +174,7 @@ _TRUTHS: Final = word_set("true True TRUE t T false False FALSE f F")
 _SYSTEMS: Final = word_set("linux windows amd64 arm64")
 # These values are also common names, so they stay only under their key.
 LABEL_VALUES: Final = {
-    **{kind.label: frozenset({kind.needed_value, kind.worker_value}) for kind in JOB_KINDS},
+    **{kind.label: frozenset({kind.needed_value, kind.worker_value}) for kind in MEMBER_ROLES},
     **{f"{prefix}kubernetes.io/{key}": _SYSTEMS for prefix in ("", "beta.") for key in ("os", "arch")},
     **dict.fromkeys((volcano.QUEUE_ANNOTATION, volcano.ADMITTED_ANNOTATION), QUEUES),
     **dict.fromkeys(
@@ -206,7 +201,7 @@ MEASURED_KEYS: Final = frozenset(
         volcano.MIN_MEMBER_ANNOTATION,
         volcano.MIN_RUN_TIME_ANNOTATION,
         RELAX_SPREAD_ANNOTATION,
-        *(kind.size_annotation for kind in JOB_KINDS if kind.size_annotation),
+        *(kind.size_annotation for kind in MEMBER_ROLES if kind.size_annotation),
         "karpenter.sh/do-not-disrupt",
         "preemption-toleration.scheduling.x-k8s.io/minimum-preemptable-priority",
         "preemption-toleration.scheduling.x-k8s.io/toleration-seconds",
@@ -214,12 +209,11 @@ MEASURED_KEYS: Final = frozenset(
 )
 """The annotations whose value stays if it is a number or a duration."""
 
-OBJECT_KINDS: Final = word_set("""
-    AppWrapper CompositePodGroup CronJob DaemonSet Deployment ElasticQuota HyperNode JAXJob Job JobSet
-    KubeSchedulerConfiguration LeaderWorkerSet LimitRange MPIJob Node NodeResourceTopology PersistentVolume
-    PersistentVolumeClaim Pod PodDisruptionBudget PodGroup PodMetrics PriorityClass PyTorchJob RayCluster RayJob
-    RayService ReplicaSet ReplicationController ResourceClaim ResourceClaimTemplate RuntimeClass SparkApplication
-    StatefulSet TFJob TrainJob VolumeSnapshot Workload XGBoostJob Dedicated Managed Shared
+OBJECT_KINDS: Final = frozenset(CUSTOM_KINDS) | word_set("""
+    AppWrapper CompositePodGroup CronJob DaemonSet Deployment ElasticQuota HyperNode JAXJob Job
+    KubeSchedulerConfiguration LimitRange Node NodeResourceTopology PersistentVolume PersistentVolumeClaim Pod
+    PodDisruptionBudget PodGroup PodMetrics PriorityClass ReplicaSet ReplicationController ResourceClaim
+    ResourceClaimTemplate RuntimeClass StatefulSet VolumeSnapshot Workload Dedicated Managed Shared
 """)
 """The kinds of objects, and of Azure disks."""
 

@@ -6,7 +6,7 @@ price, a unitless measure of disruption. It returns kubectl commands, and never 
 
 A remedy has three stages:
 
-- A `Candidate` is an untested candidate with a range of sizes, such as "request 1m to 1999m less CPU".
+- A `Candidate` is an untested change with a range of sizes, such as "request 1m to 1999m less CPU".
 - A `Change` is that candidate at one size, such as "request 250m less CPU".
 - A `Remedy` is the result for the user: changes that work together, with their text, price and commands.
 

@@ -1,4 +1,4 @@
-"""The building blocks of a remedy: `Candidate` is a candidate of variable size, and `Change` is one concrete edit."""
+"""The building blocks of a remedy: `Candidate` has a variable size, and `Change` is one concrete edit."""
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
@@ -60,7 +60,7 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Candidate(msgspec.Struct, frozen=True, eq=False):
-    """An untested candidate remedy for a pending pod, with sizes from 1 to *most*, such as "add 1 to 8 nodes".
+    """An untested remedy for a pending pod, with sizes from 1 to *most*, such as "add 1 to 8 nodes".
 
     A larger size is more disruptive, and is expected to help if a smaller one does. So the search can bisect the size.
 

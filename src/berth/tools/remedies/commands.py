@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
 from typing import Any, Final
 
+from berth.api.job_operators import CUSTOM_KINDS, OPERATORS
 from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.temporary_taints import REBOOT_KEY
 from berth.api.tolerations import CORDON
@@ -24,7 +25,10 @@ from berth.tools.remedies.templates import Lookup, Pair, changed_custom, changed
 _CLAIM: Final = "PersistentVolumeClaim"
 _CLAIM_TEMPLATES: Final = "volumeClaimTemplates"
 _JOB_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
-_IMMUTABLE: Final = {"Job", "JobSet"}  # also Volcano's Job; their pod templates are immutable
+_IMMUTABLE: Final = {"Job", *(name for name, kind in CUSTOM_KINDS.items() if kind.is_template_immutable)}
+_REPLACING_PODS: Final = {"StatefulSet", *(name for name, kind in CUSTOM_KINDS.items() if kind.replaces_deleted_pods)}
+_COPIED_ONCE: Final = [[kind.part, name] for name, kind in CUSTOM_KINDS.items() if kind.copies_template_once]
+_DRIVER_LABELS: Final = [each.driver_label for each in OPERATORS if each.driver_label]
 REPLACE: Final = "kubectl replace --force -f -  # this deletes and recreates the object, so save its manifest first"
 REPLACE_WITHOUT_PODS: Final = "kubectl replace --force --cascade=orphan -f -  # its pods keep running"
 _FIX_NODE_NOTE: Final = (
@@ -256,7 +260,8 @@ def _owns_objects(pod: JsonObject, owners: Container[str]) -> bool:
 
     A Spark driver always counts: it owns a ConfigMap and a Service, which the snapshot may lack.
     """
-    return pod["metadata"].get("uid") in owners or section(pod["metadata"], "labels").get("spark-role") == "driver"
+    labels = section(pod["metadata"], "labels")
+    return pod["metadata"].get("uid") in owners or any(labels.get(key) == value for key, value in _DRIVER_LABELS)
 
 
 def _submission(old: JsonObject, new: JsonObject) -> str:
@@ -288,7 +293,7 @@ def _of_custom_owner(
     if not has_custom_owner:
         return None
     lines = []
-    is_copied_once = [each["kind"] for each in chain] == ["RayCluster", "RayJob"]
+    is_copied_once = [each["kind"] for each in chain] in _COPIED_ONCE
     for each in reversed(chain if is_copied_once else chain[-1:]):
         owner = get(full_kind(each), old["metadata"]["namespace"], each["name"])
         if not owner or not (found := changed_custom(owner, old, changes)):
@@ -298,7 +303,7 @@ def _of_custom_owner(
             return [f"{_described(each, old, old)} with this patch: {patch}"], []
         name = _named({**owner, "kind": full_kind(owner)})
         lines.append(f"kubectl patch {name} --type json -p {shlex.quote(patch)}  # may restart running pods")
-    if chain[0]["kind"] in ("RayCluster", "StatefulSet"):  # others may count a deleted pod as failed
+    if chain[0]["kind"] in _REPLACING_PODS:  # others may count a deleted pod as failed
         return lines, [old]
     return [*lines, f"{_described(chain[-1], old, old)} if it does not replace its waiting pods"], []
 

@@ -21,10 +21,10 @@ class Previewer:
     If the second configuration has only one profile, it gets all pods, whatever its scheduler name.
     """
 
-    def __init__(self, first_table: NodeTable, dry_runs: DryRunScheduler) -> None:
+    def __init__(self, first_table: NodeTable, dry_runs: DryRunScheduler, writer: CacheWriter) -> None:
         self._first_table = first_table
         self._dry_runs = dry_runs
-        self.writer = CacheWriter(dry_runs.cluster)
+        self.writer = writer
         self._compared = 0
         self._changes: dict[Effect, Examples] = {}
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.stores.kinds import DEVICE_CLASS, NODE, POD
 from berth.core.cluster.stores.objects import Kind
 from berth.core.config.effective import EffectiveConfig
@@ -15,6 +16,7 @@ from berth.core.config.load import default_config
 from berth.core.dry_runs import CycleError, Found, PodEvaluation
 from berth.core.registry import IN_TREE
 from berth.core.scheduler import Scheduler
+from berth.core.scheduling.core_state import request_rules
 from berth.tools.explain.formatting import quoted
 from berth.tools.explain.provider_schedulers import WITH_DEFAULT_FILTERS
 from berth.tools.shadow.batching import Batching
@@ -63,18 +65,20 @@ class Shadow:
         config = _with_default_profiles(config, sorted(self._unused_providers))
         others = {each.scheduler_name: with_other_strategy(each) for each in config.config.profiles}
         profiles = (*config.config.profiles, *others.values())
-        self.schedulers = [_scheduler(replace(config, config=replace(config.config, profiles=profiles)))]
-        dry_runs = self.schedulers[0].dry_runs()
+        scheduler, writer = _scheduler(replace(config, config=replace(config.config, profiles=profiles)))
+        self.schedulers = [scheduler]
+        dry_runs = scheduler.dry_runs()
         self._table = dry_runs.cluster.table
         self._strategies = {
             name: StrategyCheck(name, other, dry_runs.profiles[other.scheduler_name]) for name, other in others.items()
         }
-        self._writers = [CacheWriter(dry_runs.cluster)]
+        self._writers = [writer]
         self._previewer: Previewer | None = None
         if candidate is not None:
-            self.schedulers.append(_scheduler(candidate))
-            self._previewer = Previewer(self._table, self.schedulers[1].dry_runs())
-            self._writers.append(self._previewer.writer)
+            scheduler, writer = _scheduler(candidate)
+            self.schedulers.append(scheduler)
+            self._previewer = Previewer(self._table, scheduler.dry_runs(), writer)
+            self._writers.append(writer)
         self._timeline = Timeline(self._writers)
         self._extended_resources = ExtendedResources()
         self._decisions = Decisions(others.keys(), self._extended_resources.uses_devices)
@@ -303,5 +307,8 @@ def _with_default_profiles(effective: EffectiveConfig, scheduler_names: Iterable
     return replace(effective, config=replace(effective.config, profiles=(*effective.config.profiles, *added)))
 
 
-def _scheduler(effective: EffectiveConfig) -> Scheduler:
-    return Scheduler(effective.config, effective.features, registry={**IN_TREE, **effective.user_plugins})
+def _scheduler(effective: EffectiveConfig) -> tuple[Scheduler, CacheWriter]:
+    """Return a scheduler that gets no events, and the writer of the cache that it is given."""
+    cluster = Cluster(request_rules(effective.features))
+    registry = {**IN_TREE, **effective.user_plugins}
+    return Scheduler(effective.config, effective.features, registry=registry, cluster=cluster), CacheWriter(cluster)

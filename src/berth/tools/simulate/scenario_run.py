@@ -266,7 +266,7 @@ class ScenarioRun:
             if not world.step(min(end_s, plugins_s)):
                 # `step` does not wait for delayed preemptions, or every remedy would seem to help. So wait here.
                 dry_runs = world.scheduler.dry_runs()
-                delay_s = dry_runs.eviction_delay.next_end_s
+                delay_s = dry_runs.next_eviction_delay_end_s
                 retry_s = min(world.cluster.preemptions.retry_at_s, delay_s) if waiting else math.inf
                 # A quiescent cluster creates no late members, such as Spark executors. So the driver throttle
                 # that waits for them may expire only if the run has an end time.

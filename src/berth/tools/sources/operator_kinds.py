@@ -7,6 +7,7 @@ is whether the object has a pod template.
 
 from typing import Any, Final
 
+from berth.api.job_operators import API_VERSIONS, CUSTOM_KINDS, OPERATORS
 from berth.api.json_objects import JsonObject
 
 # By API group, the kinds whose objects make an operator create pods at once. The group's other kinds create none.
@@ -16,30 +17,25 @@ _WITH_PODS: Final = {
     "apps.kruise.io": "CloneSet StatefulSet DaemonSet BroadcastJob UnitedDeployment",
     "apps.openshift.io": "DeploymentConfig",
     "argoproj.io": "Application ApplicationSet ArgoCD EventBus EventSource Rollout Sensor Workflow Experiment",
-    "batch.volcano.sh": "Job",
     "ceph.rook.io": "CephCluster CephFilesystem CephNFS CephObjectStore CephRBDMirror CephFilesystemMirror",
     "elasticsearch.k8s.elastic.co": "Elasticsearch",
     "helm.cattle.io": "HelmChart",
     "helm.toolkit.fluxcd.io": "HelmRelease",
     "install.istio.io": "IstioOperator",
-    "jobset.x-k8s.io": "JobSet",
     "kafka.strimzi.io": "Kafka KafkaBridge KafkaConnect KafkaMirrorMaker2 KafkaNodePool",
     "keda.sh": "ScaledJob",
     "kibana.k8s.elastic.co": "Kibana",
     "kubevirt.io": "KubeVirt VirtualMachine VirtualMachineInstance VirtualMachineInstanceReplicaSet",
     "kustomize.toolkit.fluxcd.io": "Kustomization",
-    "leaderworkerset.x-k8s.io": "LeaderWorkerSet",
     "monitoring.coreos.com": "Alertmanager Prometheus PrometheusAgent ThanosRuler",
     "nvidia.com": "ClusterPolicy NVIDIADriver",
     "opentelemetry.io": "OpenTelemetryCollector OpAMPBridge TargetAllocator",
     "postgresql.cnpg.io": "Cluster Pooler",
     "rabbitmq.com": "RabbitmqCluster",
-    "ray.io": "RayCluster RayJob RayService",
     "serving.knative.dev": "Configuration Revision Service",
     "serving.kserve.io": "InferenceGraph InferenceService LLMInferenceService LocalModelCache",
-    "sparkoperator.k8s.io": "SparkApplication SparkConnect",
     "tekton.dev": "PipelineRun TaskRun",
-    "trainer.kubeflow.org": "TrainJob",
+    **{each.group: " ".join(kind.name for kind in each.kinds) for each in OPERATORS if not each.has_other_kinds},
 }
 # Groups, with their subgroups, whose objects create no lasting pods.
 _WITHOUT_PODS: Final = (
@@ -50,23 +46,14 @@ _WITHOUT_PODS: Final = (
 )
 # Single kinds, of groups whose other kinds are not known.
 _SINGLE: Final = {
-    **{("kubeflow.org", kind): True for kind in ("MPIJob", "Notebook", "PyTorchJob", "TFJob", "XGBoostJob")},
+    **{(each.group, kind.name): True for each in OPERATORS if each.has_other_kinds for kind in each.kinds},
+    ("kubeflow.org", "Notebook"): True,
     **{
         ("gateway.networking.k8s.io", kind): False  # a Gateway gets pods from some implementations only
         for kind in ("GatewayClass", "GRPCRoute", "HTTPRoute", "ReferenceGrant", "TCPRoute", "TLSRoute", "UDPRoute")
     },
     ("", "DeploymentConfig"): True,  # old manifests of OpenShift have it in the core group
     ("cloud.google.com", "BackendConfig"): False,
-}
-# The kinds of the manual's recipes, with their versions and short names.
-_JOBS: Final = {
-    "RayJob": ("ray.io/v1", ""),
-    "RayCluster": ("ray.io/v1", ""),
-    "JobSet": ("jobset.x-k8s.io/v1alpha2", ""),
-    "LeaderWorkerSet": ("leaderworkerset.x-k8s.io/v1", "lws"),
-    "PyTorchJob": ("kubeflow.org/v1", ""),
-    "TrainJob": ("trainer.kubeflow.org/v1alpha1", ""),
-    "SparkApplication": ("sparkoperator.k8s.io/v1beta2", "sparkapp"),
 }
 
 
@@ -75,8 +62,8 @@ def job_reference(word: str, name: str) -> JsonObject | None:
 
     Return None if *word* is not the kind of a well-known job.
     """
-    for kind, (version, short_name) in _JOBS.items():
-        if word and word.partition(".")[0] in (kind.lower(), f"{kind.lower()}s", short_name):
+    for kind, version in API_VERSIONS.items():
+        if word.partition(".")[0] in (kind.lower(), f"{kind.lower()}s", *CUSTOM_KINDS[kind].short_names):
             return {"apiVersion": version, "kind": kind, "name": name}
     return None
 

@@ -7,6 +7,7 @@ from typing import Final
 
 import msgspec
 
+from berth.api.job_operators import API_VERSIONS, CUSTOM_KINDS
 from berth.api.json_objects import JsonObject
 from berth.kube.errors import KubeError
 from berth.kube.session import Api
@@ -14,12 +15,14 @@ from berth.simulated.controllers.state import full_kind
 from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.tools.remedies.templates import controllers_above
 from berth.tools.sources.manifests import trimmed
-from berth.tools.sources.operator_kinds import job_reference
 from berth.tools.sources.responses import decoded_response
 
 OWNERS_TIMEOUT_S: Final = 2.0  # an operator's broken webhook must not hold up the answer
 
 _MAX_OWNERS: Final = 40  # each costs a request
+_NAMESAKE_OWNERS: Final = {
+    kind.part: name for name, kind in CUSTOM_KINDS.items() if kind.part and not kind.part_name_field
+}
 _OWNER_PATH: Final = re.compile(r"/apis/[\w-]+\.[\w.-]+/\w+/namespaces/[\w-]+/\w+/\w[\w.-]*", re.ASCII)
 
 
@@ -52,6 +55,5 @@ class OwnerReader:
                 self._by_path[path] = trimmed(decoded_response(await self._session.request("GET", path)))
                 await self.read_above(self._by_path[path])
             # Trainer's users often may not read JobSets. A TrainJob has the same name as its JobSet.
-            is_unread_job_set = reference.get("kind") == "JobSet" and not self._by_path[path]
-            if is_unread_job_set and (train_job := job_reference("trainjob", name)):
-                await self.read(train_job, namespace)
+            if not self._by_path[path] and (kind := _NAMESAKE_OWNERS.get(reference.get("kind", ""))):
+                await self.read({"apiVersion": API_VERSIONS[kind], "kind": kind, "name": name}, namespace)

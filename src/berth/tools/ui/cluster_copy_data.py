@@ -56,7 +56,7 @@ def state_of(
         queues=describe_queues(dry_runs, dry_runs.ranked_queues(), names),
         gpus=None if "pods" in world.source.refused else gpus,  # the GPUs of unseen pods would look free
         jobs=jobs,
-        set_aside=set_aside([*recorded, *dry_runs.queue.reservations.virtual_pods()]),
+        set_aside=set_aside([*recorded, *dry_runs.cluster.reservations.virtual_pods()]),
     )
 
 

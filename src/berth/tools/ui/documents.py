@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.gpu_count import GpuCount
 from berth.simulated.worlds.snapshot import PastDecision
 from berth.tools.explain.document import TRIED_ALONE, Explanation, MissingPods
@@ -189,7 +189,7 @@ def pod_answer(found: Explanation, use: PodUse) -> PodAnswer:
     return PodAnswer(found, use, list(labelled_facts(found, wide=True)))
 
 
-def pod_use(cluster: Cluster, pod: Pod) -> PodUse:
+def pod_use(cluster: ClusterView, pod: Pod) -> PodUse:
     try:
         requests = cluster.info(pod).asked
     except QuantityError:  # the explanation reports the invalid request

@@ -96,7 +96,7 @@ def _without_dry_run(dry_runs: DryRunScheduler, pod: Pod, causes: BriefCauses) -
         return _reported_reason(pod, causes) or _Reason(
             "group", sentence(f"{its_group(group)} waits: {in_standard_terms(causes.of(pod))}")
         )
-    entry = dry_runs.queue.get(pod.key)
+    entry = dry_runs.queue.get(pod)
     awaits_first_attempt = entry and not (entry.attempts or entry.gating_plugin)
     if awaits_first_attempt:
         return _QUEUED

@@ -256,7 +256,7 @@ def test_the_reservations_of_many_teams_do_not_search_in_the_same_second():
     teams = shared(*[(2, {})] * len(TEAMS), held_room={"forGangsAfter": "2s"})
     teams.arrive(a_quota("old", 0), *(running(f"job{number}", f"n{number}", 2) for number in range(len(TEAMS))))
     teams.arrive(*(obj for team in TEAMS for obj in gang(team, team, 2))).settle(3)
-    waits = teams.scheduler.dry_runs().starvation_reservations.waits.values()
+    waits = [state.for_nodes for state in teams.scheduler._batch._waiting]
     assert sorted(Counter(wait.search_at_s for wait in waits).values()) == [2, 3]
 
 

@@ -6,7 +6,7 @@ from typing import Final
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX, model_in, model_resource, of_other_models, plain_resource
 from berth.core.batch.quotas.gpu_models import UNLABELLED
 from berth.core.batch.quotas.quotas import quotas_of
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.reservations.message_formatting import some_names
 from berth.core.cluster.stores.kinds import DEVICE_CLASS
 
@@ -14,7 +14,7 @@ _VARIANTS: Final = ("-SHARED", "-MIG-")  # NVIDIA appends these to the label of 
 _SHARED: Final = ".shared"  # or it appends this to the resource
 
 
-def model_warnings(cluster: Cluster) -> Iterator[str]:
+def model_warnings(cluster: ClusterView) -> Iterator[str]:
     quotas = quotas_of(cluster)
     models = quotas.models
     table = cluster.table
@@ -39,7 +39,7 @@ def model_warnings(cluster: Cluster) -> Iterator[str]:
             yield f"A plain guarantee of {resource} covers nothing, because each model is guaranteed by its name."
 
 
-def _of_classes(cluster: Cluster) -> Iterator[str]:
+def _of_classes(cluster: ClusterView) -> Iterator[str]:
     """Yield a warning if a quota names a GPU model of a DeviceClass, as in ``deviceclass/CLASS.model.VALUE``.
 
     Berth reads ``CLASS.model.VALUE`` as the name of a DeviceClass. If no such class exists, the quota has no effect.
@@ -50,7 +50,7 @@ def _of_classes(cluster: Cluster) -> Iterator[str]:
         yield f"Quotas name the DeviceClass {some_names(absent)}, which does not exist. Make a class for each model."
 
 
-def _of_slices(cluster: Cluster, resource: str) -> Iterator[str]:
+def _of_slices(cluster: ClusterView, resource: str) -> Iterator[str]:
     """Warn if MIG or time-sliced GPUs, which have their own label or resource name, escape a per-model limit."""
     quotas = quotas_of(cluster)
     models = quotas.models

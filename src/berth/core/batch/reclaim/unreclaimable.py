@@ -7,14 +7,14 @@ from berth.core.batch.quotas.quotas import PlacedUnit, Quotas, TenantQueue, Unit
 from berth.core.batch.reclaim.candidates import priority_as_victim
 from berth.core.batch.reclaim.shortfall import shortfall_of
 from berth.core.batch.reclaim.victim_substitution import exceeded
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.table.nodes import NodeTable
 from berth.core.plugins.helpers.node_selection import allowed_rows
 from berth.core.plugins.taint_toleration import has_untolerated_taint
 
 
 def unreclaimable_borrowers(
-    cluster: Cluster, unit: Unit, levels: Sequence[TenantQueue]
+    cluster: ClusterView, unit: Unit, levels: Sequence[TenantQueue]
 ) -> Iterator[tuple[TenantQueue, str]]:
     """Yield (queue, resource) for each `reclaimable: false` queue that borrows what a pending job is guaranteed.
 

@@ -16,6 +16,7 @@ first pod found no node, the second would be requeued.
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Sequence
+from contextlib import nullcontext
 
 import msgspec
 
@@ -96,13 +97,9 @@ class QuotaGatedJobs:
         own = next(
             (each for each in reservations if isinstance(each, LateMemberReservation) and each.is_for(pods[0])), None
         )
-        if own:  # as in an attempt, so that a late member is not blocked by the quota reserved for it
-            self._reservations.open(own)
-        try:
+        # As in an attempt, so that a late member is not blocked by the quota reserved for it.
+        with self._reservations.opening([own]) if own else nullcontext():
             return self._quota_reservations.refusal(pods, self._clock()) or quota_rejection_of(self._quotas, pods)
-        finally:
-            if own:
-                self._reservations.close()
 
     def first_rejections(self) -> list[QuotaRejection]:
         """Return one quota rejection per bucket: that of the job that is first in QueueSort order."""

@@ -10,7 +10,7 @@ Read in this order:
 2. `group`: the state of one group. `groups`: the index that keeps all groups up to date, with `group_trees` and
    `member_counts`. `gang_failures`: the gangs that a failure has stopped. `quota_view`: the interface to quotas.
 3. `needed_members`, `segments`: which pending members must start together.
-4. `min_resources`, `operator_conventions`, `operator_members`, `expected_growth`: jobs with *late members*, which
+4. `min_resources`, `operator_members`, `expected_growth`: jobs with *late members*, which
    are pods that are created only after the job has started, such as Spark's executors.
 5. `seniority`, `submission_time`: the order of pending jobs.
 6. `group_wait`, `missing_members`, `unreachable_minimum`: diagnostics.

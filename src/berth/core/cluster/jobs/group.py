@@ -5,6 +5,7 @@ from typing import Any
 
 import msgspec
 
+from berth.api.job_operators import NO_ROLES, MemberRoles
 from berth.api.meta import ObjectReference, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.jobs.group_specs import (
@@ -12,7 +13,6 @@ from berth.core.cluster.jobs.group_specs import (
     GroupKey,
     GroupSpec,
 )
-from berth.core.cluster.jobs.operator_conventions import NO_KIND, JobKind
 from berth.core.cluster.jobs.operator_members import OperatorMembers
 from berth.core.cluster.jobs.quota_view import QuotaView
 from berth.core.cluster.pods import PlacedPod, PodInfo
@@ -79,8 +79,8 @@ class Group(msgspec.Struct, eq=False):
     has_late_member_reservation: bool = False
 
     @property
-    def job_kind(self) -> JobKind:
-        return self.job.kind if self.job else NO_KIND
+    def job_kind(self) -> MemberRoles:
+        return self.job.kind if self.job else NO_ROLES
 
     @property
     def job_key(self) -> GroupKey:

@@ -7,11 +7,11 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.groups import CustomPodGroup, DisruptionMode, PodGroup, PriorityClass
+from berth.api.job_operators import RAY
 from berth.api.json_objects import parse_time
 from berth.api.meta import ObjectMeta
 from berth.api.pod import PodResourceClaim
 from berth.api.volcano import VolcanoPodGroup, has_late_members_elsewhere
-from berth.core.cluster.jobs.operator_conventions import RAY
 from berth.core.cluster.topology.constraints import NO_TOPOLOGY, Topology, topology_of
 
 GroupKey = NewType("GroupKey", str)  # "form:namespace/name", so it is never the key of a pod
@@ -183,7 +183,7 @@ def with_last_minimum(spec: GroupSpec, obj: object, last: GroupSpec) -> GroupSpe
     The last minimum is unknown to a new leader, and too low if the job was enlarged. The pods therefore wait for the
     restored PodGroup at first; see `quorum`. The last minimum applies only if that PodGroup does not come.
     """
-    if isinstance(obj, VolcanoPodGroup) and spec.owner_kind in RAY.group_owners and not obj.spec.min_member:
+    if isinstance(obj, VolcanoPodGroup) and spec.owner_kind in RAY.roles.group_owners and not obj.spec.min_member:
         return replace(spec, min_count=last.min_count, min_resources=last.min_resources, is_cleared=True)
     return spec
 

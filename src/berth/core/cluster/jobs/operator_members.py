@@ -2,7 +2,7 @@
 
 For example, a RayJob has a head and two workers, and its `minMember` is 3. Once its submitter pod exists, the effective
 minimum is 4, and must include the head and the submitter. Placement, quotas, reservations and reclaim all use this
-effective spec. `operator_conventions` lists the conventions of each operator.
+effective spec. `berth.api.job_operators` lists the conventions of each operator.
 
 A LeaderWorkerSet replica with the `LeaderReady` startup policy has a `minMember` of 1. Once a worker exists, the
 effective minimum is the replica's size. Its `minResources` omit resources that appear only under `limits`, as GPUs
@@ -18,12 +18,12 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from berth.api.job_operators import MEMBER_ROLES, NO_ROLES, MemberRoles
 from berth.api.pod import Pod, PodSpec
 from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import amount, exact_quantity, pod_requests
 from berth.api.volcano import task_of
 from berth.core.cluster.jobs.group_specs import GroupSpec
-from berth.core.cluster.jobs.operator_conventions import JOB_KINDS, NO_KIND, JobKind
 
 _MAX_DIGITS: Final = 5  # of a size; no gang may be larger
 _MOST_REVISIONS: Final = 4096  # bounds the memory; the requests of the oldest are forgotten
@@ -44,7 +44,7 @@ class _Member(NamedTuple):
     *size*, *name* and *revision* are set only for a pod of a LeaderWorkerSet replica.
     """
 
-    kind: JobKind
+    kind: MemberRoles
     role: _Role
     size: int = 0
     name: str = ""
@@ -62,7 +62,7 @@ class OperatorMembers:
     """
 
     def __init__(self) -> None:
-        self.kind = NO_KIND
+        self.kind = NO_ROLES
         self.name = ""
         self.size = 0
         self.tasks: dict[str, int] = {}
@@ -102,11 +102,11 @@ class OperatorMembers:
         requests of a replica per revision, and this method adds new revisions to it.
         """
         self.is_outdated = False
-        member = max(self._samples, key=lambda facts: (facts.size, facts.kind), default=_Member(NO_KIND, _Role.WORKER))
+        member = max(self._samples, key=lambda facts: (facts.size, facts.kind), default=_Member(NO_ROLES, _Role.WORKER))
         pods = {facts.role: pod for facts, pod in self._samples.items() if facts.kind is member.kind}
         has_only_workers = member.kind.needed_task and pods.keys() == {_Role.WORKER}
         # A user may give Ray's workers a PodGroup of their own, which the head never joins.
-        self.kind = NO_KIND if has_only_workers and written.owner_kind not in member.kind.group_owners else member.kind
+        self.kind = NO_ROLES if has_only_workers and written.owner_kind not in member.kind.group_owners else member.kind
         self.size = member.size
         self.tasks = {}
         if self.kind.needed_task:
@@ -156,7 +156,7 @@ def _member_of(pod: Pod, group_name: str) -> _Member | None:
     """Return a pod's operator and role, or None if it matches no known convention, as in a handwritten PodGroup."""
     labels = pod.metadata.labels
     task = task_of(pod.metadata)
-    for kind in JOB_KINDS:
+    for kind in MEMBER_ROLES:
         if task and kind.needed_task:
             role = {kind.needed_task: _Role.FIRST, kind.late_task: _Role.LATE}.get(task)
             if labels.get(kind.label) == kind.needed_value:
@@ -168,7 +168,7 @@ def _member_of(pod: Pod, group_name: str) -> _Member | None:
     return None
 
 
-def _member_of_replica(kind: JobKind, pod: Pod, group_name: str) -> _Member | None:
+def _member_of_replica(kind: MemberRoles, pod: Pod, group_name: str) -> _Member | None:
     """Classify a LeaderWorkerSet pod. Return None unless its PodGroup has the generated name OWNER-INDEX-REVISION."""
     meta = pod.metadata
     owner = meta.labels[kind.label]

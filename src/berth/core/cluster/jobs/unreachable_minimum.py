@@ -4,8 +4,9 @@ For example, a StatefulSet with `OrderedReady` creates its second pod only once 
 of 3, the first pod waits forever.
 """
 
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
+from berth.api.job_operators import OPERATORS
 from berth.api.meta import ObjectMeta
 from berth.api.owner_groups import owner_group_name
 from berth.api.volcano import MIN_MEMBER_ANNOTATION
@@ -13,11 +14,6 @@ from berth.api.workloads import Job, StatefulSet
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.group_kinds import owner_of
 from berth.core.cluster.stores.objects import Objects
-
-_OF_JOB_SET: Final = "alpha.jobset.sigs.k8s.io/exclusive-topology"
-_OF_LEADERS: Final = "leaderworkerset.sigs.k8s.io/exclusive-topology"
-_BY_LABELS: Final = "alpha.jobset.sigs.k8s.io/node-selector"  # with it, a JobSet creates all its pods at once
-READ_ANNOTATIONS: Final = (_OF_JOB_SET, _OF_LEADERS, _BY_LABELS)
 
 
 class DeadEnd(NamedTuple):
@@ -32,10 +28,10 @@ def dead_end_of(objects: Objects, group: Group) -> DeadEnd | None:
     if group.bound or (pod := next(group.waiting(), None)) is None:
         return None
     annotations = pod.metadata.annotations
-    if key := next((key for key in (_OF_JOB_SET, _OF_LEADERS) if key in annotations), ""):
+    if operator := next((each for each in OPERATORS if each.leaders_first in annotations), None):
         advice = "remove that annotation, and keep the gang in one rack with the annotation berth.dev/topology"
-        cause = f"with the annotation {key}, the others are created only once a leader has a node"
-        return None if _BY_LABELS in annotations else DeadEnd(cause, advice)
+        cause = f"with the annotation {operator.leaders_first}, the others are created only once a leader has a node"
+        return None if operator.all_at_once in annotations else DeadEnd(cause, advice)
     has_one_owner = group.name == owner_group_name(pod.metadata)
     return _of_owner(objects, pod.metadata, group.spec.min_count) if has_one_owner else None
 

@@ -4,11 +4,13 @@ A reservation consists of virtual pods that are nominated to nodes. The filters 
 and it applies again if a lost node returns.
 
 For the scheduling attempt of a job that may use a reservation, the scheduler *opens* the reservation: it removes the
-nominations, so that the resources look free. `NodeReservations.close` restores them after the attempt.
+nominations, so that the resources look free. The scheduling queue closes them after each event. A step
+within an attempt uses `NodeReservations.opening`, which closes only what that step has opened.
 """
 
 from abc import abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Final
 
 import msgspec
@@ -98,7 +100,7 @@ class NodeReservations:
 
     Attributes:
         version: increases when a virtual pod is added or freed.
-        opened: the reservations whose nominations are removed until the next call of `close`.
+        opened: the reservations whose nominations are removed at present.
         freed: released virtual pods. The scheduling queue drains this list and requeues the pods that may fit.
     """
 
@@ -174,13 +176,13 @@ class NodeReservations:
             self.free(reservation)
 
     def open(self, reservation: NodeReservation) -> None:
-        """Make a reservation's resources look free to the filters, until `close` is called."""
+        """Make a reservation's resources look free to the filters, until it is closed."""
         self.opened.append(reservation)
         for each in reservation.virtual_pods:
             self._nominations.delete(each.uid)
 
     def allow_bypass(self, reservations: Iterable[NodeReservation]) -> None:
-        """Let pods that are within their queue's guaranteed quota use the reserved resources, until `close` is called.
+        """Let pods that are within their queue's guaranteed quota use the reserved resources, until they are closed.
 
         Those pods still prefer unreserved resources. A reservation that `open` has lifted entirely stays lifted.
         """
@@ -191,10 +193,29 @@ class NodeReservations:
                     self._bypassed_pods.append(virtual_pod)
                     self._nominations.add(virtual_pod)
 
+    @contextmanager
+    def opening(self, reservations: Iterable[NodeReservation] = ()) -> Iterator[None]:
+        """Open *reservations* for the `with` block. On exit, close these and those that the block has opened.
+
+        A reservation that was open before stays open.
+        """
+        before = len(self.opened), len(self._bypassed_pods)
+        try:
+            for reservation in reservations:
+                self.open(reservation)
+            yield
+        finally:
+            self._close_after(*before)
+
     def close(self) -> None:
-        """Enforce again the reservations that `open` or `allow_bypass` lifted for a scheduling attempt."""
-        while self._bypassed_pods:
+        """Enforce again all reservations that `open` or `allow_bypass` have lifted."""
+        self._close_after(0, 0)
+
+    def _close_after(self, num_opened: int, num_bypassed: int) -> None:
+        while len(self._bypassed_pods) > num_bypassed:
             self._nominations.delete(self._bypassed_pods.pop().uid)
-        while self.opened:
-            for each in self.opened.pop().virtual_pods:
-                self._nominations.add(each)
+        staying = set(self.opened[:num_opened]) if len(self.opened) > num_opened else ()
+        while len(self.opened) > num_opened:
+            if (reservation := self.opened.pop()) not in staying:
+                for each in reservation.virtual_pods:
+                    self._nominations.add(each)

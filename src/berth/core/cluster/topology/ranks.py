@@ -4,23 +4,19 @@ import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from berth.api.job_operators import OPERATORS, REPLICA_TYPE
 from berth.api.meta import ObjectMeta
 from berth.api.requests import is_extended
 from berth.api.topology import SEGMENT_SIZE_ANNOTATION
-from berth.api.volcano import TASK_KEY
 from berth.core.cluster.pods import PodInfo
 
 HOSTNAME: Final = "kubernetes.io/hostname"
-_REPLICA_TYPE: Final = "training.kubeflow.org/replica-type"
 # The labels that give a rank, each with the label that gives the role. The first one that a pod has counts.
 _ROLE_BY_RANK: Final = {
     "batch.kubernetes.io/job-completion-index": "batch.kubernetes.io/job-name",
-    "training.kubeflow.org/replica-index": _REPLICA_TYPE,
-    "leaderworkerset.sigs.k8s.io/worker-index": "leaderworkerset.sigs.k8s.io/group-index",
+    **{rank: role for each in OPERATORS if each.outranks_pod_index for rank, role in each.role_by_rank.items()},
     "apps.kubernetes.io/pod-index": "",  # the pod's name has the role
-    "volcano.sh/task-index": TASK_KEY,
-    "ray.io/replica-host-index": "ray.io/worker-group-replica-name",
-    "ray.io/worker-group-replica-index": "ray.io/group",
+    **{rank: role for each in OPERATORS if not each.outranks_pod_index for rank, role in each.role_by_rank.items()},
 }
 _NUMBERED: Final = re.compile(r"(.*)-([0-9]{1,9})")
 _MAX_DIGITS: Final = 9
@@ -53,7 +49,7 @@ def ranks_of(pods: Sequence[PodInfo]) -> list[Rank]:
     workers' indexes up by one.
     """
     ranks = [rank_of(each.pod.metadata) for each in pods]
-    by_type = {each.pod.metadata.labels.get(_REPLICA_TYPE): each for each in pods}
+    by_type = {each.pod.metadata.labels.get(REPLICA_TYPE): each for each in pods}
     master = by_type.get("master")
     worker = by_type.get("worker")
     if master is None or worker is None or _devices_and_segment_size(master) != _devices_and_segment_size(worker):

@@ -9,6 +9,7 @@ from typing import Final
 from berth.api.meta import Condition
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import PreemptionPolicy, Preemptor
 from berth.core.framework.preemption.victim_units import evictable
@@ -60,12 +61,12 @@ def is_blocked(cluster: Cluster, preemptors: Collection[PodInfo]) -> bool:
     return any(preemptor.uid in cluster.preemptions.blocked for preemptor in preemptors)
 
 
-def terminating_victims(cluster: Cluster, node_name: str, preemptor: Preemptor) -> tuple[PodInfo, ...]:
+def terminating_victims(cluster: ClusterView, node_name: str, preemptor: Preemptor) -> tuple[PodInfo, ...]:
     """Return the preempted pods on a node that *preemptor* must wait for before it evicts others."""
     return evictable(cluster, preemptor, preempted_on(cluster, node_name))
 
 
-def preempted_on(cluster: Cluster, node_name: str) -> list[PodInfo]:
+def preempted_on(cluster: ClusterView, node_name: str) -> list[PodInfo]:
     """Return the preempted pods that are terminating on a node, except those considered stuck."""
     row = cluster.table.row_of(node_name)
     there = () if row is None else cluster.table.pods(row).values()

@@ -20,6 +20,7 @@ import numpy as np
 
 from berth.api.meta import PodUid
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.columns import Amounts, Indices, Mask, Rows, distinct
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.group_kinds import POD_GROUP_V1ALPHA2
@@ -106,7 +107,7 @@ def group_priorities(cluster: Cluster) -> Callable[[PodInfo], int] | None:
     return priority_of
 
 
-def evictable(cluster: Cluster, preemptor: Preemptor, pods: Sequence[PodInfo]) -> tuple[PodInfo, ...]:
+def evictable(cluster: ClusterView, preemptor: Preemptor, pods: Sequence[PodInfo]) -> tuple[PodInfo, ...]:
     """Return those of a few *pods* that the cluster's policy lets *preemptor* evict."""
     policy = cluster.preemptions.policy
     placed = PlacedPods.of(pods, policy.facts)

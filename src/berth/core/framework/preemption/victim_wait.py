@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from berth.api.pod import Pod
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.pod_deadlines import seconds_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.message_formatting import time_text
@@ -21,7 +21,7 @@ _PATTERN: Final = re.compile(_CLAUSE.format("(evicted|terminating)", r"([-\d]+T[
 _LAST_TIME_S: Final = 253_402_300_799  # the end of the year 9999; a grace period may reach beyond it
 
 
-def victim_wait_clause(cluster: Cluster, victims: Sequence[PodInfo], now_s: float) -> str:
+def victim_wait_clause(cluster: ClusterView, victims: Sequence[PodInfo], now_s: float) -> str:
     """Say when the last grace period of the *victims* ends, or return "" if all of them are gone.
 
     A victim that is not terminating yet is taken to be deleted at *now_s*. The clause says "terminating" instead of

@@ -36,7 +36,7 @@ from berth.core.framework.preemption.victim_wait import victim_wait_clause
 from berth.core.framework.status import unschedulable
 from berth.core.log_lines import preemption
 from berth.core.messages.core_events import Answered, WriteResult
-from berth.core.messages.instructions import DeletePod, PatchPodStatus, RecordEvent, Write
+from berth.core.messages.instructions import NO_ANSWER, DeletePod, PatchPodStatus, RecordEvent, Write
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.pending_reports import ReportKind
 from berth.core.scheduling.binding_cycle import Bindings
@@ -285,7 +285,7 @@ class Evictions:
             failure = Failure(unschedulable(message), nominated_node_name=None, rejection=failure.rejection)
         self._tasks.emit(failed_scheduling(pod, failure.status.message))
         if not work.entry.is_resize:
-            self._tasks.emit(Write(0, failure.patch(pod, urgent=error is None)))
+            self._tasks.emit(Write(NO_ANSWER, failure.patch(pod, urgent=error is None)))
         if error is None:
             await self.clear_nominations(work.displaced)
         return error is None
@@ -366,7 +366,7 @@ class Evictions:
         if is_needless or (self._cluster.placed(victim.uid) is None and self._cluster.group_of(victim.pod)):
             self.spare([victim])
             return None
-        answer = Answered(0)
+        answer = Answered(NO_ANSWER)
         if not is_marked:
             answer = await self._tasks.write(_disruption_target(victim.pod, eviction, reclaim))
         if is_marked := answer.result is WriteResult.OK:
@@ -451,7 +451,7 @@ class Evictions:
         if self._cluster.preemptions.policy.has_queues and self._nominations and self._has_led:
             while invalid := list(self._displaced.displaced_on(self._displaced.changed_nodes())):
                 for info in invalid:
-                    self._tasks.emit(Write(0, _clear_nomination(self._cluster.pending(info.pod) or info.pod)))
+                    self._tasks.emit(Write(NO_ANSWER, _clear_nomination(self._cluster.pending(info.pod) or info.pod)))
                     self._retry_elsewhere(info)
 
     def orphaned_state(self) -> list[str]:

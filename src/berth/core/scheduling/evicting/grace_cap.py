@@ -14,7 +14,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import ASKED_BACK
 from berth.core.framework.preemption.eligibility import new_preemption_condition
 from berth.core.messages.core_events import WriteResult
-from berth.core.messages.instructions import DeletePod, PatchPodStatus, RecordEvent, Write
+from berth.core.messages.instructions import NO_ANSWER, DeletePod, PatchPodStatus, RecordEvent, Write
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 
@@ -49,7 +49,7 @@ async def _delete_again(core: CoreState, waiting: Sequence[PodInfo], borrower: P
         note = f"Another queue{ASKED_BACK}what this pod borrowed, so its grace period is shortened to {cap_s}s"
         # Without the condition, the pod's gang would get the freed resources reserved, as after a failure.
         condition = new_preemption_condition(borrower.pod, name, note)
-        tasks.emit(Write(0, PatchPodStatus(borrower.pod, condition, urgent=True, only_as_leader=True)))
+        tasks.emit(Write(NO_ANSWER, PatchPodStatus(borrower.pod, condition, urgent=True, only_as_leader=True)))
         tasks.emit(RecordEvent(borrower.pod, "Normal", "Preempted", "Preempting", note, name, may_repeat=False))
     elif answer.result is not WriteResult.GONE:
         _LOG.warning("shortening the grace period of pod %s: %s", borrower.key, answer.error)

@@ -21,6 +21,7 @@ from berth.core.framework.circuit_breaker import CircuitBreaker
 from berth.core.log_lines.few_warnings import FewWarnings
 from berth.core.messages.core_events import Answered, WriteResult
 from berth.core.messages.extender_calls import ExtenderCall
+from berth.core.messages.instructions import NO_ANSWER
 from berth.core.scheduling.attempt import Attempt
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import Task
@@ -62,7 +63,7 @@ class _Health:
     def suspension_error(self, now_s: float) -> Answered | None:
         """Return the extender's last error while its circuit breaker is open or a probe is in flight, else None."""
         is_paused = self._has_paused and (self.asked_s is not None or self._circuit_breaker.remaining_s(now_s))
-        return Answered(0, WriteResult.FAILED, self._circuit_breaker.last) if is_paused else None
+        return Answered(NO_ANSWER, WriteResult.FAILED, self._circuit_breaker.last) if is_paused else None
 
     def answered(self, answer: Answered, uid: PodUid, now_s: float) -> None:
         is_silent = answer.result is WriteResult.FAILED

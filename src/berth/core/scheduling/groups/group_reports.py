@@ -38,7 +38,7 @@ from berth.core.cluster.reservations.wait_cause_messages import (
 from berth.core.framework.status import Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
 from berth.core.messages.core_events import WriteResult
-from berth.core.messages.instructions import PatchObject, PatchPodStatus, Write
+from berth.core.messages.instructions import NO_ANSWER, PatchObject, PatchPodStatus, Write
 from berth.core.queueing.batch_hooks import Departure
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.pending_groups import PendingGroups
@@ -197,7 +197,7 @@ class GroupReports:
             self._tasks.emit(failed_scheduling(pod, message))
         is_shown = any((each.reason, each.message) == (failure.reason, message) for each in pod.status.conditions)
         if is_changed or not is_shown or nominated not in (None, pod.status.nominated_node_name):
-            self._tasks.emit(Write(0, failure.patch(pod)))
+            self._tasks.emit(Write(NO_ANSWER, failure.patch(pod)))
 
     def _may_update_message(self, key: str) -> bool:
         """Return True if the rate limit allows rewriting the PodScheduled message of one pod, and count that write.
@@ -288,7 +288,7 @@ class GroupReports:
                 return
             message = without_cause(condition.message)
             message = with_sentence(message, cause.clause) if cause else message
-            self._tasks.emit(Write(0, PatchPodStatus(pod, replace(condition, message=message))))
+            self._tasks.emit(Write(NO_ANSWER, PatchPodStatus(pod, replace(condition, message=message))))
 
     def _runs(self, group: Group) -> bool:
         return group.runs or sum(map(self._runs, self._groups.children(group))) >= group.spec.min_count
@@ -311,7 +311,7 @@ class GroupReports:
         for pod in wait.pods:
             if self._core.cluster.nominations.node_of(pod.uid):  # it has preempted, but cannot start now
                 self._core.cluster.nominations.delete(pod.uid)
-                self._tasks.emit(Write(0, PatchPodStatus(pod, nominated_node_name="", urgent=True)))
+                self._tasks.emit(Write(NO_ANSWER, PatchPodStatus(pod, nominated_node_name="", urgent=True)))
             self._core.queue.sub_queues.report_left(pod.uid, Departure.DONE)
             own = self._groups.of(pod) or wait.root
             shown = _condition_of(pod).reason
@@ -321,7 +321,7 @@ class GroupReports:
             may_be_outdated = shown != WAITING_FOR_GROUP.name or may_await_operator
             if may_be_outdated and self._needs_incomplete_condition(own, pod, shown):
                 condition = replace(_INCOMPLETE, message=wait.message, observed_generation=pod.metadata.generation)
-                self._tasks.emit(Write(0, PatchPodStatus(pod, condition)))
+                self._tasks.emit(Write(NO_ANSWER, PatchPodStatus(pod, condition)))
             if reported.get(pod.uid) != update:
                 reported[pod.uid] = update
                 self._tasks.emit(failed_scheduling(pod, wait.message))

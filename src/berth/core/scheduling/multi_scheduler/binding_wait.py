@@ -29,7 +29,7 @@ from berth.core.framework.preemption.eligibility import terminating_victims
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status, error, unschedulable
 from berth.core.framework.traits import Checks
-from berth.core.messages.instructions import PatchPodStatus, Write
+from berth.core.messages.instructions import NO_ANSWER, PatchPodStatus, Write
 from berth.core.plugins.dynamic_resources.claims import collision_text
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import TimedWait
@@ -42,7 +42,7 @@ from berth.core.scheduling.multi_scheduler.foreign_pods import (
 )
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag, pause_after
 from berth.core.scheduling.multi_scheduler.placeholders import PlaceholderReason, Placeholders
-from berth.core.scheduling.multi_scheduler.single_node_check import as_if, run_on_node
+from berth.core.scheduling.multi_scheduler.single_node_check import run_on_node
 from berth.core.scheduling.multi_scheduler.wait_report import REPORT_AFTER_S, report_wait
 
 _YIELD_S: Final = 0.3  # an idle kube-scheduler binds within some tens of milliseconds
@@ -167,7 +167,7 @@ class BindingWait:
         name = pod.pod.spec.node_name
         waiter.nominated_s = self._tasks.now_s
         if not nomination_elsewhere(self._cluster, pod):
-            self._tasks.emit(Write(0, PatchPodStatus(pod.pod, nominated_node_name=name, urgent=True)))
+            self._tasks.emit(Write(NO_ANSWER, PatchPodStatus(pod.pod, nominated_node_name=name, urgent=True)))
         self._placeholders.keep(waiter.mirrored, name, PlaceholderReason.CONTESTED)
 
     def _is_open(self, waiter: _Waiter) -> bool:
@@ -256,7 +256,7 @@ class BindingWait:
             if cluster.preemptions.policy.nomination_counts(each.pod, pod.pod)
         ]
         for added in ((), nominated) if nominated else ((),):
-            with as_if(cluster, [pod], added):
+            with cluster.suppose(without=[pod], added=added):
                 status = run_on_node(cluster, profile, skipped, pod.on(""), row)
             if not status.ok:
                 self._core.queue.activate([pod.pod])  # other nodes may fit, and no event would requeue the pod

@@ -35,7 +35,7 @@ from berth.core.plugins.node_ports import WantedPorts
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import UNUSED_LAGS, ForeignSchedulerLag
-from berth.core.scheduling.multi_scheduler.single_node_check import amounts_of, as_if, free_on, lacks, run_on_node
+from berth.core.scheduling.multi_scheduler.single_node_check import amounts_of, free_on, lacks, run_on_node
 
 DEFAULT_SCHEDULER: Final = "default-scheduler"  # it runs in every cluster, however long it has been silent
 # Pods may name a scheduler that does not exist. A scheduler that binds nothing for this long is presumed absent.
@@ -349,7 +349,7 @@ class ForeignPods:
         visible = free_on(self._table, row, without=assumed)
         found = [each for each in (*found, *expected) if self._requests_fit(visible, each)]
         if unknown := [each for each in found if each not in fitting][: max(0, _MOST_FILTERED - len(fitting))]:
-            with as_if(self._cluster, assumed):
+            with self._cluster.suppose(without=assumed):
                 self._filter(unknown, row, profile, fitting, pod)
         # Unchecked pods count as fitting, because a wait costs less than an overcommitted node.
         found = [each for each in found if fitting.get(each, True)]

@@ -23,7 +23,7 @@ from berth.core.framework.must_wait import MustWait, Progress
 from berth.core.framework.status import Code
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.dry_run_verdicts import DryRunFinders
-from berth.core.scheduling.multi_scheduler.single_node_check import amounts_of, as_if, free_on, lacks
+from berth.core.scheduling.multi_scheduler.single_node_check import amounts_of, free_on, lacks
 from berth.core.search.nodes.diagnosis import FitError
 from berth.core.search.nodes.filters import CycleError
 from berth.core.search.nodes.find_nodes import Found, Outcome
@@ -115,7 +115,7 @@ class PlaceholderNodes:
         finder = self._finders.of(pod.pod.spec.scheduler_name)
         pod = relaxed_if_due(finder.profile, pod)
         try:
-            with as_if(self._cluster, gone), self._cluster.what_if():
+            with self._cluster.suppose(without=gone), self._cluster.what_if():
                 return finder.schedule(CycleState(progress=Progress((), {})), pod, 0, within=within)
         except (CycleError, MustWait):  # no evidence that the pod fits, so it gets no placeholder
             return None

@@ -29,7 +29,7 @@ from berth.core.cluster.pods import HostPort, PodInfo
 from berth.core.cluster.stores.kinds import POD
 from berth.core.log_lines.few_warnings import FewWarnings
 from berth.core.messages.core_events import Answered, WriteResult
-from berth.core.messages.instructions import CreateObject, DeleteObject, PatchObject, RecordEvent
+from berth.core.messages.instructions import NO_ANSWER, CreateObject, DeleteObject, PatchObject, RecordEvent
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.foreign_pods import (
     DEFAULT_SCHEDULER,
@@ -429,7 +429,7 @@ class Placeholders:
     async def _remove(self, placeholder: Pod) -> float:
         """Delete a placeholder, and return the retry delay. If the pod cannot be deleted, clear its nomination."""
         meta = placeholder.metadata
-        answer = Answered(0) if meta.deletion_timestamp else await self._tasks.write(DeleteObject(POD, meta))
+        answer = Answered(NO_ANSWER) if meta.deletion_timestamp else await self._tasks.write(DeleteObject(POD, meta))
         is_rejected = answer.result is WriteResult.REFUSED
         if (is_rejected or meta.deletion_timestamp) and placeholder.status.nominated_node_name:
             cleared = await self._tasks.write(PatchObject(POD, meta, {"status": {"nominatedNodeName": ""}}, "status"))

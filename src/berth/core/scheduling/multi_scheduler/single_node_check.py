@@ -1,12 +1,10 @@
 """Checks outside a scheduling cycle whether a pod fits on one node, by its requests or by running the filters."""
 
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Container, Iterable, Mapping
 
 import numpy as np
 from msgspec.structs import replace
 
-from berth.api.log_record import muted
 from berth.api.requests import PODS
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
@@ -59,28 +57,11 @@ def lacks(cluster: Cluster, free: Mapping[str, int], pod: PodInfo) -> dict[str, 
     }
 
 
-@contextmanager
-def as_if(cluster: Cluster, gone: Sequence[PodInfo], added: Sequence[PodInfo] = ()) -> Iterator[None]:
-    """Enter a dry run in which the filters see the *added* pods on their nodes, and do not see the pods in *gone*."""
-    with cluster.dry_run(), muted():
-        for pod in gone:
-            cluster.hide(pod)
-        for pod in added:
-            cluster.show(pod)
-        try:
-            yield
-        finally:
-            for pod in added:
-                cluster.hide(pod)
-            for pod in gone:
-                cluster.show(pod)
-
-
 def run_on_node(cluster: Cluster, profile: Profile, skipped: Container[str], pod: PodInfo, row: int) -> Status:
     """Run PreFilter and Filter for *pod* on the node with the index *row*, and return Success or the rejection.
 
-    The plugins named in *skipped* do not run. Call this within a dry run, such as `as_if`, so that the plugins have no
-    side effects.
+    The plugins named in *skipped* do not run. Call this within a dry run, such as `Cluster.suppose`, so that the
+    plugins have no side effects.
 
     Raises:
         MustWait: the search for DRA devices takes too long to finish in this call.

@@ -4,7 +4,7 @@ from typing import Final
 
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import unschedulable
-from berth.core.messages.instructions import Write
+from berth.core.messages.instructions import NO_ANSWER, Write
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.failures import failed_scheduling
 from berth.core.search.condition_reasons import WAITING_FOR_OTHER_SCHEDULER
@@ -26,4 +26,4 @@ def report_wait(core: CoreState, pod: PodInfo, contested: str) -> None:
     )
     failure = Failure(unschedulable(message), nominated_node_name=None, rejection=WAITING_FOR_OTHER_SCHEDULER)
     core.tasks.emit(failed_scheduling(pending, message))
-    core.tasks.emit(Write(0, failure.patch(pending)))
+    core.tasks.emit(Write(NO_ANSWER, failure.patch(pending)))

@@ -1,7 +1,7 @@
 """Sends the events and status updates that the scheduling queue has collected, one report per `ScheduleOne` event."""
 
 from berth.api.pod import Pod
-from berth.core.messages.instructions import PatchPodStatus, RecordEvent, Write
+from berth.core.messages.instructions import NO_ANSWER, PatchPodStatus, RecordEvent, Write
 from berth.core.queueing.batch_hooks import Departure
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.pending_reports import ReportKind, Senders
@@ -37,7 +37,7 @@ class Reporter:
     def _nomination_given_up(self, subject: tuple[Pod, str]) -> None:
         pod, note = subject
         self._tasks.emit(RecordEvent(pod, "Warning", "NominationGivenUp", "Preempting", note, pod.spec.scheduler_name))
-        self._tasks.emit(Write(0, PatchPodStatus(pod, nominated_node_name="", urgent=True)))
+        self._tasks.emit(Write(NO_ANSWER, PatchPodStatus(pod, nominated_node_name="", urgent=True)))
 
     def _gated(self, entry: QueueEntry) -> None:
         """Tell the user why a user-written PreEnqueue plugin gates a pod, if the configuration enables such reports.

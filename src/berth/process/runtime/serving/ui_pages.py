@@ -112,7 +112,7 @@ class Frames:
             queues=describe_queues(dry_runs, queue_order_in_leader(dry_runs), names_in_leader(dry_runs)),
             jobs=jobs,
             gpus=gpus,
-            set_aside=set_aside(dry_runs.queue.reservations.virtual_pods()),
+            set_aside=set_aside(dry_runs.cluster.reservations.virtual_pods()),
         )
 
 

@@ -3,12 +3,13 @@
 from collections.abc import Iterator
 from typing import Final
 
+from berth.api.job_operators import JOB_SET
 from berth.api.json_objects import items, section
 from berth.simulated.controllers.state import full_kind
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.templates import controllers_above
 
-_JOB_SET: Final = "JobSet.jobset.x-k8s.io"
+_JOB_SET: Final = f"JobSet.{JOB_SET.group}"
 
 
 def jobs_in_order(case: Case) -> Iterator[Mistake]:

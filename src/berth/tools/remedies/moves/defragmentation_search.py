@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, merge_patch, section
 from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY
-from berth.core.cluster.cache import Cluster
+from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import Preemptor
@@ -371,7 +371,7 @@ def _orders(left: EvictionSet, dead_ends: set[Hashable], first: EvictionSet = ()
         yield from _orders(tuple(info for info in left if info is not each), dead_ends, start)
 
 
-def _open_rows(cluster: Cluster, pods: Sequence[Pod]) -> Rows:
+def _open_rows(cluster: ClusterView, pods: Sequence[Pod]) -> Rows:
     """Return the node table indexes of the nodes whose free resources could help the pending *pods*, going by taints.
 
     A node counts if one of the *pods* tolerates its taints. It also counts if a pod on a counted node tolerates them,

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from berth.api.job_operators import OPERATORS
 from berth.api.json_objects import JsonObject, items, section
 from berth.api.kueue import POD_GROUP_KEY
 from berth.api.node import Taint
@@ -18,7 +19,7 @@ from berth.tools.remedies.moves.move_plan import tolerates
 _SAFE_TO_EVICT: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 _DO_NOT_DISRUPT: Final = "karpenter.sh/do-not-disrupt"
 _ALWAYS_REPLACING: Final = ("ReplicaSet", "StatefulSet", "ReplicationController")
-_FOREIGN_GROUP_KEYS: Final = (POD_GROUP_KEY, "leaderworkerset.sigs.k8s.io/group-key")
+_FOREIGN_GROUP_KEYS: Final = (POD_GROUP_KEY, *(each.group_key for each in OPERATORS if each.group_key))
 
 
 def manifest_in(world: SimulatedCluster, pod: Pod) -> JsonObject:

@@ -11,11 +11,11 @@ cluster counts as one queue.
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from typing import Final, Protocol
-from weakref import WeakKeyDictionary
 
 from berth.api.pod import Pod
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.reservations.recovery.lost_members import FailingGang
+from berth.core.batch.reservations.waiting_jobs import WaitingJobs
 from berth.core.cluster.jobs.seniority import seniority_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.node_reservations import NodeReservation
@@ -37,25 +37,28 @@ class DryRuns(Protocol):
 class BlockedColleagues:
     """Checks a few colleagues at each crash: the smallest first, and the others at later crashes."""
 
-    def __init__(self, core: CoreState, dry_runs: Callable[[], DryRuns]) -> None:
+    def __init__(self, core: CoreState, waiting: WaitingJobs, dry_runs: Callable[[], DryRuns]) -> None:
         self._core = core
         self._dry_runs = dry_runs
         self._quotas = quotas_of(core.cluster)
-        self._checked_s = WeakKeyDictionary[QueueEntry, float]()
+        self._waiting = waiting
 
     def check(self, gang: FailingGang, others: Sequence[FailingGang]) -> bool:
         """Return True if a colleague waits only for the resources of the stopped *gang*, and of *others* like it."""
         peers = [other for other in others if self._is_colleague(gang.member, of=other.member)]
         dry_runs = self._dry_runs()
         budget = _MAX_PODS
-        for entry in sorted(self._colleagues(gang), key=lambda each: (self._checked_s.get(each, 0.0), _size(each))):
+        for entry in sorted(self._colleagues(gang), key=self._turn):
             if budget <= 0:
                 break
             budget -= _size(entry)
-            self._checked_s[entry] = self._core.tasks.now_s
+            self._waiting.track(entry).checked_as_colleague_s = self._core.tasks.now_s
             if _is_blocked(dry_runs, entry.info.pod, gang, peers):
                 return True
         return False
+
+    def _turn(self, entry: QueueEntry) -> tuple[float, int]:
+        return self._waiting.get(entry).checked_as_colleague_s, _size(entry)
 
     def _colleagues(self, gang: FailingGang) -> Iterator[QueueEntry]:
         """Yield the gang's colleagues, but only one of several equal pods, and no parked job.

@@ -14,18 +14,17 @@ import enum
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final
-from weakref import WeakKeyDictionary
 
 import numpy as np
 from msgspec.structs import replace
 
-from berth.api.log_record import muted
 from berth.api.meta import PodUid
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.reservations.min_resources_padding import padding_pods
 from berth.core.batch.reservations.starvation.blocking_pods import COMPARED_DOMAINS
 from berth.core.batch.reservations.starvation.lifecycle import Plan
 from berth.core.batch.reservations.starvation.slot_count_planner import SlotCountPlanner
+from berth.core.batch.reservations.waiting_jobs import WaitingJobs
 from berth.core.cluster.columns import Amounts, Mask
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.node_reservations import NodeReservation
@@ -80,12 +79,12 @@ class _NoBudgets(Budgets):
 class ReservationNodeSearch:
     """Finds the nodes to reserve for a long-waiting job. *ranking* indexes the running pods and their finish times."""
 
-    def __init__(self, core: CoreState, ranking: Ranking) -> None:
+    def __init__(self, core: CoreState, ranking: Ranking, waiting: WaitingJobs) -> None:
         self._core = core
         self._cluster = core.cluster
         self._finders = DryRunFinders(core)
         self._ranking = ranking
-        self._last = WeakKeyDictionary[QueueEntry, tuple[object, Plan | _NoPlan]]()  # inputs and result
+        self._waiting = waiting
 
     def search(self, entry: QueueEntry, stuck: Collection[PodUid], own: NodeReservation | None) -> Plan | None:
         """Return the nodes to reserve for a job and the pods that must finish there, or None if waiting cannot help.
@@ -164,27 +163,23 @@ class ReservationNodeSearch:
             [pod.uid for pod in self._core.queue.needed_pods(entry)],
             dict(quotas_of(cluster).models.tried),
         )
-        last = self._last.get(entry)
+        searches: dict[object, tuple[object, Plan | _NoPlan]] = self._waiting.track(entry).last_searches
+        last = searches.get(self)
         if last is None or last[0] != inputs or last[1] is _NoPlan.TIME:
-            last = self._last[entry] = inputs, search()
+            last = searches[self] = inputs, search()
         return last[1]
 
     def _without(self, entry: QueueEntry, are_gone: Mask) -> Plan | _NoPlan:
         gone = VictimRanks(may_evict=are_gone, ranks=np.zeros_like(are_gone, dtype=np.int64))
-        reservations = self._core.queue.reservations
-        for reservation in reservations:
-            reservations.open(reservation)
-        try:
-            with self._dry_run(entry) as finder, quotas_of(self._cluster).limits.without_limits():
-                return self._search(finder, entry, gone, (), ())
-        finally:
-            reservations.close()
+        limits = quotas_of(self._cluster).limits
+        with self._dry_run(entry, ignoring=self._cluster.reservations) as finder, limits.without_limits():
+            return self._search(finder, entry, gone, (), ())
 
     @contextmanager
-    def _dry_run(self, entry: QueueEntry) -> Iterator[NodeFinder]:
+    def _dry_run(self, entry: QueueEntry, ignoring: Iterable[NodeReservation] = ()) -> Iterator[NodeFinder]:
         finder = self._finders.of(entry.profile)
         finder.steps.now = self._core.observer.stopwatch
-        with self._cluster.dry_run(), self._cluster.what_if(), self._cluster.device_claims.freeing(), muted():
+        with self._cluster.suppose(ignoring=ignoring), self._cluster.what_if(), self._cluster.device_claims.freeing():
             yield finder
 
     def _search(

@@ -17,7 +17,6 @@ from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Sequence
 from functools import partial
 from typing import Final, cast
-from weakref import WeakKeyDictionary
 
 import numpy as np
 
@@ -33,9 +32,9 @@ from berth.core.batch.reservations.starvation.quota_reservations import QuotaRes
 from berth.core.batch.reservations.starvation.reservations import (
     StarvationReservation,
     StarvationReservations,
-    StarvationWait,
 )
 from berth.core.batch.reservations.starvation.user_plugin_limits import is_refused_without, limiting_plugins
+from berth.core.batch.reservations.waiting_jobs import StarvationWait, WaitingJobs
 from berth.core.cluster.columns import Amounts
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import VictimRanks
@@ -62,17 +61,18 @@ class QuotaReservationPlanner:
         core: CoreState,
         starvation_reservations: StarvationReservations,
         lifecycle: ReservationLifecycle,
+        waiting: WaitingJobs,
         rejections: Callable[[], list[QuotaRejection]],
     ) -> None:
         self._core = core
         self._rejections = rejections
         self._starvation_reservations = starvation_reservations
-        self._waits = WeakKeyDictionary[QueueEntry, StarvationWait]()
+        self._waiting = waiting
         self._cluster = core.cluster
         self._quotas = quotas_of(core.cluster)
         self._reserved_quota = core.cluster.attached(QuotaReservations)
         self._lifecycle = lifecycle
-        self._on_nodes = ReservationNodeSearch(core, lifecycle.ranking)
+        self._on_nodes = ReservationNodeSearch(core, lifecycle.ranking, waiting)
         self._reservations: dict[Hashable, StarvationReservation] = {}  # by the queue that has the limit
         self.sync_at_s = math.inf
 
@@ -105,13 +105,14 @@ class QuotaReservationPlanner:
         useless.
         """
         self._drop_ended()
-        if (place := self._place_of(entry)) and self._is_at_users_limit(entry):  # other pods may have freed its quota
-            self._waits[entry].search_at_s = 0.0
+        state = self._waiting.get(entry)
+        if (place := self._place_of(entry)) and state.for_quota and self._is_at_users_limit(entry):
+            state.for_quota.search_at_s = 0.0  # other pods may have freed its quota
             self._advance(entry, self._reservations[place].members)
         queue = self._quotas.queue_of(entry.pod)
         if not queue or not (queue.guarantee or self._quotas.models):
             return
-        if entry in self._starvation_reservations.waits and self.reservation_at(queue) is None:
+        if state.for_nodes and self.reservation_at(queue) is None:
             on_nodes = self._starvation_reservations.of(entry.key) or next(
                 iter(self._starvation_reservations.in_queue(queue.name)), None
             )
@@ -121,15 +122,12 @@ class QuotaReservationPlanner:
 
     def _is_at_users_limit(self, entry: QueueEntry) -> bool:
         profile = self._core.profiles.by_name.get(entry.profile)
-        return bool(profile and entry in self._waits and limiting_plugins(profile) & entry.unschedulable_plugins)
+        return bool(profile and limiting_plugins(profile) & entry.unschedulable_plugins)
 
     def orphaned_owners(self) -> list[str]:
         """Return the keys of the pods that have reserved quota although they are bound or deleted."""
         pods = (pod for reserved in self._reserved_quota.by_queue.values() for pod in reserved.pods)
         return [pod.key for pod in pods if self._cluster.pending(pod.pod) is None]
-
-    def forget(self, entry: QueueEntry) -> None:
-        self._waits.pop(entry, None)
 
     def _drop_ended(self) -> None:
         self._reservations = {
@@ -144,14 +142,14 @@ class QuotaReservationPlanner:
         if not pods or self._lifecycle.is_off(is_gang=is_gang):
             self.release(entry)
             return
-        if entry not in self._waits:
+        state = self._waiting.track(entry)
+        if state.for_quota is None:
             # A member beyond the gang's minimum has its own entry while it is gated, and otherwise shares its group's.
             # Both entries share one wait, so that the pause after giving up applies to both.
             member = None if is_gang else self._core.queue.transitions.entry_of(pods[0].key)
-            self._waits[entry] = self._waits.setdefault(
-                member or entry, StarvationWait.of(pods, self._core.tasks.now_s)
-            )
-        wait = self._waits[entry]
+            shared = self._waiting.track(member or entry)
+            state.for_quota = shared.for_quota = shared.for_quota or StarvationWait.of(pods, self._core.tasks.now_s)
+        wait = state.for_quota
         self._lifecycle.advance(self, WaitingJob(entry, pods, wait, is_gang), self.sync)
         # If that time has passed, the job got no reservation. Only an event or new fair-share scores can change that.
         if (next_s := max(wait.wake_at_s, wait.search_at_s)) > self._core.tasks.now_s:
@@ -180,7 +178,7 @@ class QuotaReservationPlanner:
             is_blocked = self._reserved_quota.refusal(job.pods, self._core.tasks.now_s)
             if is_blocked or self._quotas.guarantees.is_within_guarantee(unit):
                 return None
-            return unit.queue if entry in self._starvation_reservations.waits else None
+            return unit.queue if self._waiting.get(entry).for_nodes else None
         return excess.queue if excess.rule is Rule.LIMIT else None
 
     def search(self, job: WaitingJob, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:

@@ -12,15 +12,11 @@ The module `access` decides which other jobs may use a reservation.
 import math
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from typing import Final, Self
-from weakref import WeakKeyDictionary
-
-import msgspec
+from typing import Final
 
 from berth.api.meta import PodUid
 from berth.core.batch.reservations.bypass_policy import BypassPolicy
 from berth.core.cluster.jobs.group import Group
-from berth.core.cluster.jobs.seniority import waits_since_s
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.message_formatting import name_for, pod_name_for, some_names, time_text
 from berth.core.cluster.reservations.node_reservations import NodeReservation, NodeReservations
@@ -32,43 +28,6 @@ from berth.core.queueing.group_entries import GroupEntry
 
 _STEP_SHARE: Final = 1 / 8  # of the time left; each step replaces all virtual pods, about 50 times for an hour
 _LEAST_STEP_S: Final = 1.0  # the shortest period of `StarvationReservations.sync`
-
-
-class StarvationWait(msgspec.Struct):
-    """The timers and search state of a pending job that may get a node or quota reservation.
-
-    Attributes:
-        since_s: the time since which the job is pending.
-        bypass_policy: decides which other jobs may use the job's latest reservation.
-        search_at_s: the earliest time of the next search for nodes or quota to reserve.
-        wake_at_s: when the reservation should next be created or renewed. A job that waits for nodes is then requeued
-            without an event.
-        first_reserved_s: the start of the job's first reservation.
-        fair_share_until_s: the end of the time in which the job may reserve nodes to raise its queue's share.
-        is_searching: the search was deferred, and a background task is preparing it.
-        has_paused: that task has finished, so the search is not deferred again.
-        model: the GPU model of the latest reservation. It is searched first, to keep the accumulated resources.
-        places: the keys of the reservations that the job last competed for: a tenant queue, or a queue and GPU models.
-            Each key allows one reservation.
-        behind: a cache of the reservations in the job's namespace whose owners rank before the job, each identified by
-            its `BypassPolicy`.
-    """
-
-    since_s: float
-    bypass_policy: BypassPolicy | None = None
-    search_at_s: float = 0.0
-    wake_at_s: float = 0.0
-    first_reserved_s: float = math.inf
-    fair_share_until_s: float = math.inf
-    is_searching: bool = False
-    has_paused: bool = False
-    model: str | None = None
-    places: Sequence[Hashable] = ()
-    behind: set[BypassPolicy] = set()
-
-    @classmethod
-    def of(cls, pods: Sequence[PodInfo], now_s: float) -> Self:
-        return cls(waits_since_s(pods, now_s))
 
 
 class StarvationReservation(NodeReservation, eq=False, kw_only=True):
@@ -150,16 +109,11 @@ class StarvationReservation(NodeReservation, eq=False, kw_only=True):
 
 
 class StarvationReservations:
-    """Stores the node resources that are reserved for long-waiting jobs, so that smaller jobs cannot starve them.
-
-    Attributes:
-        waits: the timers of each pending job that has, or may later get, such a reservation.
-    """
+    """Stores the node resources that are reserved for long-waiting jobs, so that smaller jobs cannot starve them."""
 
     def __init__(self, reservations: NodeReservations, clock: Callable[[], float]) -> None:
         self._reservations = reservations
         self._clock = clock
-        self.waits = WeakKeyDictionary[QueueEntry, StarvationWait]()
         self._by_place: dict[Hashable, StarvationReservation] = {}
         self._by_owner: dict[str, StarvationReservation] = {}
 

@@ -5,8 +5,7 @@ filters that do not depend on a node's pods. The placement runs all filters and 
 it fails, for example on an anti-affinity, the caller falls back to simulating a preemption.
 """
 
-from collections.abc import Collection, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Collection, Sequence
 
 import numpy as np
 from msgspec.structs import replace
@@ -60,7 +59,7 @@ class SlotCountPlanner:
         pod = relaxed_if_due(self._finder.profile, pod)
         if not (blocking_pods := self._count([pod], (), Job(self._group_identical([pod])))):
             return None
-        with self._hidden(blocking_pods):
+        with self._cluster.suppose(without=blocking_pods):
             found = self._finder.schedule(CycleState(), pod, 0)
         return Plan((pod.on(found.node_name),), blocking_pods) if isinstance(found, Found) else None
 
@@ -76,7 +75,7 @@ class SlotCountPlanner:
         job = Job(self._group_identical(group.members), lacking, domains, group.levels, used)
         if group.segment_domains or not (blocking_pods := self._count(group.members, running, job)):
             return None
-        with self._hidden(blocking_pods):
+        with self._cluster.suppose(without=blocking_pods):
             fit = group.place(self._rows)
         return Plan(fit.members, blocking_pods) if fit.status.ok and len(fit.members) == len(group.members) else None
 
@@ -129,11 +128,3 @@ class SlotCountPlanner:
                 )
             )
         return found
-
-    @contextmanager
-    def _hidden(self, pods: Sequence[PodInfo]) -> Iterator[None]:
-        with ExitStack() as stack:
-            for pod in pods:
-                self._cluster.hide(pod)
-                stack.callback(self._cluster.show, pod)
-            yield

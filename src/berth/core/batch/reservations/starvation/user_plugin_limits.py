@@ -6,12 +6,10 @@ users free would only leave them idle.
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
-from contextlib import ExitStack
 
 import numpy as np
 from msgspec.structs import replace
 
-from berth.api.log_record import muted
 from berth.core.batch.reservations.starvation.lifecycle import Plan
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.table.nodes import NodeTable
@@ -79,18 +77,10 @@ def is_refused_without(core: CoreState, pods: Sequence[PodInfo], ended: Sequence
     pre_filters = tuple(each for each in profile.pre_filter if each.name in names)
     filters = tuple(each for each in profile.filter if each.name in names)
     finder = NodeFinder(replace(profile, pre_filter=pre_filters, filter=filters, pre_score=(), score=()), cluster)
-    with cluster.dry_run(), muted(), ExitStack() as undo:
-        undo.callback(core.queue.reservations.close)
-        for reservation in core.queue.reservations:
-            core.queue.reservations.open(reservation)
-        for pod in ended:
-            cluster.hide(pod)
-            undo.callback(cluster.show, pod)
+    with cluster.suppose(without=ended, ignoring=cluster.reservations) as supposition:
         for pod in pods:
             found = finder.schedule(CycleState(), pod, 0)
             if not isinstance(found, Found):
                 return isinstance(found, FitError) and not limiting.isdisjoint(found.unschedulable_plugins)
-            placed = pod.on(found.node_name)
-            cluster.show(placed)
-            undo.callback(cluster.table.remove_pod, placed.uid, found.node_name)
+            supposition.add([pod.on(found.node_name)])
     return False
