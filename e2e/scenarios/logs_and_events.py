@@ -10,8 +10,6 @@ from e2e.scenarios.cluster import SYSTEM, Object, get, name_of
 from e2e.scenarios.installations import Installation
 
 INFO_LINE = re.compile(r"I\d{4} ")
-OPERATOR_REMOVED = r"-operator-.*(401 Unauthorized|the connection to the API server was lost)"
-"""What an operator logs if Helm deletes its account before its pod has stopped."""
 
 
 def describe(event: Object) -> str:
@@ -24,6 +22,7 @@ class Warnings:
         self._folder = folder
         self._followers: dict[Path, subprocess.Popen[bytes]] = {}
         self._pod_uids: set[str] = set()
+        self._removed: set[str] = set()
         self._reported: set[str] = set()
         self._ignored_pods: tuple[str, ...] = ()
         folder.mkdir(exist_ok=True)
@@ -33,6 +32,8 @@ class Warnings:
         for pod in self._berth.pods():
             # Events name a static pod by the hash of its manifest.
             metadata = pod["metadata"]
+            if metadata["uid"] in self._removed:
+                continue
             self._pod_uids.add(metadata.get("annotations", {}).get("kubernetes.io/config.hash", metadata["uid"]))
             for status in pod["status"].get("containerStatuses", ()):
                 file = self._folder / f"{name_of(pod)}.{status['restartCount']}.log"
@@ -44,6 +45,16 @@ class Warnings:
     def ignore(self, *pod_names: str) -> None:
         """Leave out these pods for good. The log of a pod that was cut off may arrive only in a later scenario."""
         self._ignored_pods += pod_names
+
+    def stop_following_operator(self) -> None:
+        """Call this before the operator is removed. Helm deletes its account first, so its last seconds are noisy."""
+        for pod in self._berth.pods():
+            if "-operator-" in name_of(pod):
+                self._pod_uids.discard(pod["metadata"]["uid"])
+                self._removed.add(pod["metadata"]["uid"])
+        for file, process in self._followers.items():
+            if "-operator-" in file.name:
+                process.terminate()
 
     def new(self) -> list[str]:
         """The log lines above the level of information, and the warning events, since the last call."""

@@ -10,7 +10,7 @@ from e2e.helm import CHART
 from e2e.scenarios.cluster import Object, get, helm, is_ready, kubectl, node_of, until
 from e2e.scenarios.gpus import FILES, GPU, TEAMS, apply, pytorch_job, waiting
 from e2e.scenarios.installations import RELEASE, WAIT, Chart
-from e2e.scenarios.logs_and_events import OPERATOR_REMOVED, Warnings
+from e2e.scenarios.logs_and_events import Warnings
 
 
 @pytest.fixture
@@ -27,6 +27,7 @@ def teams(chart: Chart, warnings: Warnings) -> Iterator[None]:
     kubectl("delete", "jobs", "--all", namespace="vision")  # first, as the recipe warns
     kubectl("delete", "namespace", *TEAMS)
     kubectl("delete", f"--filename={FILES / 'teams.yaml'}")
+    warnings.stop_following_operator()
     helm(*command)
     chart.settle()
 
@@ -67,7 +68,7 @@ def used_gpus(team: str) -> str:
 
 
 @pytest.mark.only_with("second")
-@pytest.mark.expects("403 Forbidden", OPERATOR_REMOVED)  # the rights go before the pods
+@pytest.mark.expects("403 Forbidden")  # the rights go before the pods
 @pytest.mark.usefixtures("gpu_nodes", "teams")
 def test_a_team_borrows_all_gpus_and_gives_them_back_for_a_guarantee(gpu_nodes: list[str]) -> None:
     apply("vision", pytorch_job())

@@ -9,7 +9,7 @@ import pytest
 from e2e.helm import CHART
 from e2e.scenarios.cluster import HOSTNAME, helm, is_ready, node_of, until, workers
 from e2e.scenarios.installations import RELEASE, WAIT, Chart
-from e2e.scenarios.logs_and_events import OPERATOR_REMOVED, Warnings
+from e2e.scenarios.logs_and_events import Warnings
 from e2e.scenarios.workloads import Workloads
 from testkit.live.manifests import keep_apart_from
 from testkit.live.pod_groups import CustomGroups
@@ -25,13 +25,13 @@ def coscheduling(chart: Chart, warnings: Warnings) -> Iterator[None]:
     chart.leader()
     warnings.follow()
     yield
+    warnings.stop_following_operator()
     helm(*command)
     chart.settle()
 
 
 @pytest.mark.only_with("second")
 @pytest.mark.expects("training.*: FailedScheduling", "podgroups.*403 Forbidden")  # the rights go before the pods
-@pytest.mark.expects(OPERATOR_REMOVED)
 @pytest.mark.usefixtures("coscheduling")
 def test_a_pod_group_runs_only_once_its_minimum_fits(work: Workloads) -> None:
     form = CustomGroups()

@@ -18,6 +18,7 @@ _LOSSES: Final = "batch.kubernetes.io/job-index-failure-count"
 _IGNORED_LOSSES: Final = "batch.kubernetes.io/job-index-ignored-failure-count"
 _RESTART_ATTEMPT: Final = "jobset.sigs.k8s.io/restart-attempt"
 
+IGNORES_EVICTIONS: Final = {"rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]}
 MISSING_VOLUME: Final = {"spec": {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "missing"}}]}}
 
 
@@ -78,6 +79,8 @@ class IndexedJob:
         if self.controller:
             version, kind = self.controller
             spec = {"parallelism": self.size, "selector": {"matchLabels": {"job": self.name}}}
+            if kind == "Job":
+                spec["podFailurePolicy"] = IGNORES_EVICTIONS
             metadata = {"name": self.name, "namespace": self.team, "uid": self.name}
             self._owned.append({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})
         if self.size > 1:

@@ -40,6 +40,7 @@ SCENES: Final[Mapping[str, Callable[[], Workload]]] = {
     "typo-stuck-pod": scenes.typo_beside_stuck_pod,
     "typo-late-image": scenes.typo_with_late_image,
     "idle-node": scenes.idle_node,
+    "scattered-pods": scenes.scattered_pods,
     "workflows": scenes.workflows,
     "array": scenes.array,
     "drains": scenes.drains,

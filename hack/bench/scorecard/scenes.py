@@ -114,6 +114,12 @@ def idle_node() -> Workload:
     return Workload(4, 48, {"a": Team(), "b": Team()}, [*jobs, Job("a", 35, days_s)])
 
 
+def scattered_pods() -> Workload:
+    """Team b fills all nodes with pods of three days, and one per node ends. Team a then wants its own node."""
+    small = (Job("b", number, HOUR_S if number % 8 == 7 else 72 * HOUR_S, gpus=1) for number in range(32))
+    return Workload(4, 80, {"a": Team(8), "b": Team(24)}, [*small, Job("a", 2 * HOUR_S, 2 * HOUR_S)])
+
+
 def _beside_chains(owner: str, chains: int) -> Workload:
     jobs = [Job("a", 0, 900 * (1 + n % 4), later_runs_s=[HOUR_S] * 12, owner=owner) for n in range(chains)]
     return Workload(4, 12, _ONE_TEAM, [*jobs, Job("a", 60, 4 * HOUR_S, 2)])

@@ -51,10 +51,30 @@ class StatefulSet(ApiStruct, frozen=True):
     spec: StatefulSetSpec = msgspec.field(default_factory=StatefulSetSpec)
 
 
+class PodConditionPattern(ApiStruct, frozen=True):
+    type: str = ""
+    status: str = "True"
+
+
+class PodFailureRule(ApiStruct, frozen=True):
+    """A rule of a Job's `podFailurePolicy`. A rule without conditions is about exit codes."""
+
+    action: str = ""
+    on_pod_conditions: tuple[PodConditionPattern, ...] = ()
+
+
+class PodFailurePolicy(ApiStruct, frozen=True):
+    rules: tuple[PodFailureRule, ...] = ()
+
+
 class JobSpec(ApiStruct, frozen=True):
     parallelism: int = 1
     completions: int | None = None
     suspend: bool = False
+    active_deadline_seconds: int | None = None
+    backoff_limit: int | None = None  # the API server always sets it, but the dumps of 0.10.0 lack it
+    backoff_limit_per_index: int | None = None
+    pod_failure_policy: PodFailurePolicy | None = None
 
     @property
     def pods_at_once(self) -> int:

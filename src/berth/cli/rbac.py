@@ -12,6 +12,7 @@ from berth.core.config.types import LeaderElection
 from berth.core.framework.interface import Lookups
 from berth.core.scheduler import Scheduler
 from berth.kube.caller_tokens import CallerAccount
+from berth.kube.namespace_list import list_name
 from berth.kube.usage_history_configmap import map_name
 
 
@@ -67,6 +68,16 @@ def permissions_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) ->
     yield from _rights_to_measure(scheduler)
     yield from _rights_to_lead(scheduler.config.leader_election)
     yield from _rights_to_remember(scheduler)
+    yield from _rights_to_protect_namespaces(scheduler)
+
+
+def _rights_to_protect_namespaces(scheduler: Scheduler) -> Iterator[Right]:
+    if scheduler.dry_runs().quotas.reader is not None:
+        election = scheduler.config.leader_election
+        purpose = "protecting the namespaces of queues"
+        place = election.resource_namespace, list_name(election.resource_name)
+        yield Right(("get", "list", "watch", "patch"), "", "serviceaccounts", purpose, *place, is_optional=True)
+        yield Right(("list", "watch"), "scheduling.k8s.io", "priorityclasses", purpose, is_optional=True)
 
 
 def _rights_to_remember(scheduler: Scheduler) -> Iterator[Right]:

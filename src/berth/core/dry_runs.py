@@ -184,8 +184,8 @@ class DryRunScheduler:
 
     @property
     def next_eviction_delay_end_s(self) -> float:
-        """The time at which the next preemptor stops waiting for an autoscaler, or infinity."""
-        return self._batch.eviction_delay.next_end_s
+        """The time at which the next delayed preemption may begin, such as a relocation, or infinity."""
+        return min(self._batch.eviction_delay.next_end_s, self._batch.relocation_timer.next_first_try_s)
 
     def find(self, key: str) -> Pod | None:
         """Return the pod with the key ``namespace/name``, or None. Looking up a bound pod scans all pods."""
@@ -365,6 +365,11 @@ class DryRunScheduler:
                 return DryRunResult(error(str(exc)))
             except QuantityError as exc:
                 return DryRunResult(error(f"pod {pod.key}: {exc}"))
+
+    def could_start(self, pod: Pod) -> bool:
+        """Return True if the job of a pending pod would get nodes now, without evicting any pod."""
+        attempt = self.attempt(pod, preempt=False)
+        return attempt.status.ok or bool(attempt.assignments)
 
     def quota_set_aside(self, pod: Pod, attempt: DryRunResult) -> WaitCause | None:
         """Return the cause if the pod's dry-run *attempt* failed because quota is reserved for another job."""

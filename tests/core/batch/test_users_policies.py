@@ -219,7 +219,8 @@ def test_jobs_with_volumes_are_parked_behind_those_whose_volumes_reach_the_same_
     assert cluster.parked_behind() == {"j1", "j3"}
     assert cluster.end("other").running() == {"busy": "n0", "j2": "n1"}
     moved = merge_patch(cluster.world.get("PersistentVolume", "", "j1"), {"spec": volume})
-    cluster.end("j3").end("j2").queue.activate(cluster.world.waiting())  # so that both meet the closed node
+    cluster.end("j3").end("j2")
+    cluster.world.scheduler._core.queue.activate(cluster.world.waiting())  # so that both meet the closed node
     cluster.run(3).world.put(moved)
     assert cluster.run(3).running() == {"busy": "n0", "j1": "n1"}
 

@@ -305,6 +305,7 @@ class GroupPostFilterResult(NamedTuple):
         disruptions: the number of evicted units that belong to groups.
         is_ongoing: True if these victims were chosen in an earlier attempt.
         remark: a reason for not preempting that the group's event must give.
+        relocated: see `Proposal`.
     """
 
     status: Status
@@ -314,6 +315,7 @@ class GroupPostFilterResult(NamedTuple):
     disruptions: int = 0
     is_ongoing: bool = False
     remark: str = ""
+    relocated: Sequence[PodInfo] = ()
 
 
 @runtime_checkable

@@ -171,6 +171,7 @@ class Eviction(msgspec.Struct, frozen=True, kw_only=True, eq=False):
     victims: tuple[PodInfo, ...]
     plugin: str
     violations: int = 0  # victims that exceed a disruption budget
+    relocated: Sequence[PodInfo] = ()  # see `Proposal`
     preemptor_type: str = "pod"
     group_uid: str = ""  # set if the preemptor stands for its group
 
@@ -247,6 +248,9 @@ class NodeStatuses(Protocol):
 
     def cache_message(self, key: Hashable, message: str) -> None:
         """Cache a message for equal pods. It may depend only on *key*, the nodes and their pods."""
+
+    def with_new_pre_filter(self) -> "NodeStatuses":
+        """Return the same rejections, but for what-ifs that also see the pods which the caller has hidden since."""
 
     def what_if(self, rows: Rows, pods: MovablePods) -> WhatIfFilters:
         """Return filters for the given nodes that can pretend that *pods* are added or removed. *rows* must ascend."""

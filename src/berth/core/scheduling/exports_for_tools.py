@@ -6,6 +6,7 @@ from berth.core.queueing.queue import BACKOFF, UNSCHEDULABLE
 from berth.core.scheduling.cache_audit import LABELS as AUDIT_LABELS
 from berth.core.scheduling.cache_audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.cache_audit import OUTDATED as AUDIT_OUTDATED
+from berth.core.scheduling.core_state import request_rules
 from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
 from berth.core.search.condition_reasons import WAITING_FOR_OTHER_SCHEDULER, WAITING_FOR_WATCH
 from berth.core.search.gangs.failure_messages import REJECTED_BY_PLUGIN
@@ -32,5 +33,6 @@ __all__ = [
     "free_amounts",
     "left_out",
     "num_feasible_nodes_to_find",
+    "request_rules",
     "shape_of",
 ]

@@ -7,7 +7,7 @@ from typing import Final
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.core.batch.quotas.limits import quota_rejection_of
-from berth.core.cluster.reservations.wait_cause_messages import NO_TOLERATION
+from berth.core.cluster.reservations.wait_cause_messages import NO_MATCH, NO_TOLERATION
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.scheduling.exports_for_tools import REJECTED_BY_PLUGIN
 from berth.tools.explain.events import Events
@@ -69,7 +69,7 @@ class BriefCauses:
 
     def of(self, pod: Pod) -> str:
         # The user must fix these causes, even if the queue is full too.
-        if self.stated.is_crash_looping(pod) or NO_TOLERATION in last_message(pod):
+        if self.stated.is_crash_looping(pod) or any(each in last_message(pod) for each in (NO_TOLERATION, NO_MATCH)):
             return self.stated.brief(pod)
         try:
             of_objects = self._of_objects(pod) or self._of_quotas(pod)

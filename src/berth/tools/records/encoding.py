@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from berth.api import job_operators, kueue, storage, topology, volcano
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, DeviceClass, OpaqueDeviceConfiguration, ResourceClaim
+from berth.api.eviction_marks import DO_NOT_DISRUPT, SAFE_TO_EVICT
 from berth.api.meta import ApiStruct, Condition, ObjectMeta
 from berth.api.placeholders import FOR_POD
 from berth.api.pod import Pod
@@ -43,6 +44,8 @@ PRESERVED_ANNOTATIONS: Final = frozenset(
         RELAX_SPREAD_ANNOTATION,
         CLAIM_PODS_ANNOTATION,
         SENT_TO_ANNOTATION,
+        SAFE_TO_EVICT,
+        DO_NOT_DISRUPT,
         *job_operators.CREATION_ORDER_ANNOTATIONS,
         *job_operators.SIZE_ANNOTATIONS,
         *kueue.READ_ANNOTATIONS,
@@ -52,8 +55,6 @@ PRESERVED_ANNOTATIONS: Final = frozenset(
         *volcano.READ_ANNOTATIONS,
         "batch.kubernetes.io/job-index-failure-count",
         "batch.kubernetes.io/job-index-ignored-failure-count",
-        "cluster-autoscaler.kubernetes.io/safe-to-evict",
-        "karpenter.sh/do-not-disrupt",
         "kubernetes.io/config.mirror",
         "preemption-toleration.scheduling.x-k8s.io/minimum-preemptable-priority",
         "preemption-toleration.scheduling.x-k8s.io/toleration-seconds",

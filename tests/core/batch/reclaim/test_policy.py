@@ -133,8 +133,8 @@ def test_a_pod_beyond_the_guarantee_is_nominated_to_the_node_of_a_terminating_lo
 
 
 def test_a_borrowed_pod_that_uses_no_scarce_resource_stays():
-    teams = Teams(1, a={"cpu": 0}, b=1).arrive(a_team_pod("a", "web", {"cpu": 1}, host_port=80))
-    teams.arrive(a_team_pod("b", "due", {GPU: 1, "cpu": 1}, host_port=80))
+    teams = Teams(1, a={"cpu": 0}, b=1).arrive(a_team_pod("a", "web", {"cpu": 1}), a_team_pod("free", "other"))
+    teams.arrive(a_team_pod("b", "due", {GPU: 1, "cpu": 1}))
     assert (teams.settle(2).evicted, teams.bound("due")) == ([], {})
 
 

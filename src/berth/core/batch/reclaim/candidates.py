@@ -12,6 +12,7 @@ from berth.core.batch.quotas.guarantee_coverage import PlacedUnit
 from berth.core.batch.quotas.quotas import Quotas, Unit
 from berth.core.batch.quotas.tree import TenantQueue
 from berth.core.cluster.columns import Amounts, Indices, Mask
+from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.table.nodes import NodeTable
 
 _ALL_PRIORITIES: Final = 2**32  # the size of the int32 range of pod priorities
@@ -55,6 +56,7 @@ class ReclaimCandidates:
         self._rows = np.array([-1 if row is None else row for row in rows], dtype=np.intp)
         self._requesting: dict[str, Mask] = {}
         self._amounts: dict[str, NDArray[np.float64]] = {}
+        self._with_exclusions: list[tuple[PodInfo, list[int]]] | None = None
         min_runs_s = np.array([queue.spec.min_run_s for queue in self.queues])[self.queue_of]
         self._protected_until_s = np.where(min_runs_s > 0, self.started_s + min_runs_s, -math.inf)
 
@@ -104,6 +106,17 @@ class ReclaimCandidates:
             is_on_lacking_node = rows[self._rows] & (self._rows >= 0)
             is_useful[self.unit_of[self._requesting[resource][self.unit_of] & is_on_lacking_node]] = True
         return is_useful & self.is_current
+
+    def with_exclusions(self) -> list[tuple[PodInfo, list[int]]]:
+        """Return one pod of each spec that has required anti-affinity or host ports, with the indices of its units."""
+        if self._with_exclusions is None:
+            by_spec: dict[tuple[str, bytes], tuple[PodInfo, list[int]]] = {}
+            for index, unit in enumerate(self.units):
+                for pod in unit.pods:
+                    if pod.host_ports or pod.affinity_terms.required_anti:
+                        by_spec.setdefault((pod.pod.metadata.namespace, pod.spec_template), (pod, []))[1].append(index)
+            self._with_exclusions = list(by_spec.values())
+        return self._with_exclusions
 
     def past_min_run_time(self, now_s: float) -> Mask:
         """Return a mask of the candidates that their queue's minimum run time does not protect at *now_s*."""

@@ -3,6 +3,8 @@
 For example, a gang may be able to spare any one worker but not two, and the victims together must free enough quota.
 """
 
+import math
+from collections import Counter
 from collections.abc import Collection
 from contextlib import AbstractContextManager
 from functools import reduce
@@ -11,12 +13,13 @@ from berth.core.batch.quotas.quotas import Demand, TenantQueue, Unit, quotas_of
 from berth.core.batch.quotas.usage_ledger import Charge
 from berth.core.batch.reclaim.gang_victims import RunningGang
 from berth.core.batch.reclaim.shortfall import QuotaShortfall, shortfall_of
-from berth.core.batch.reclaim.victim_substitution import VictimSubstitution
+from berth.core.batch.reclaim.victim_substitution import VictimSubstitution, exceeded
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Mask
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import BrokenGang, Pods
+from berth.core.cluster.reservations.virtual_pods import is_for_lost_member
 from berth.core.framework.preemption.victim_units import falling_with, members_of, membership
 
 
@@ -61,11 +64,25 @@ class QuotaRules:
         listed queue must be within the paired amounts once the victims are gone and the job runs.
         """
         lowest, *higher = self.levels[: self.levels.index(level) + 1]
-        guarantees = [(lowest, lowest.guarantee)]
+        guarantees = [(lowest, self._with_awaited_replacements(lowest))]
         guarantees += [(each, each.spec.guarantee) for each in higher if each in self._levels_after_preemption]
         if level not in self._levels_after_preemption:
             guarantees.append((level, level.guarantee_for(lowest)))
         return guarantees
+
+    def _with_awaited_replacements(self, level: TenantQueue) -> Demand:
+        """Return the guarantee of *level*, plus the quota that the job's own queue reserves for lost gang members.
+
+        Those replacements may never come, so the job evicts no pod of its own queue for their sake. If they do come,
+        that pod merely borrows.
+        """
+        if level is not self._queue:
+            return level.guarantee
+        awaited = Counter[str]()
+        for pod in self._quotas.nominated.pods(level):
+            if is_for_lost_member(pod.pod) and (charge := self._quotas.unit_of([pod])):
+                awaited.update(charge.demand)
+        return {name: amount + awaited[name] for name, amount in level.guarantee.items()}
 
     @property
     def needs_victims_inside_ancestor(self) -> bool:
@@ -84,9 +101,9 @@ class QuotaRules:
         that part of the guarantee.
         """
         leaving = [charge for charge in self._leaving if branch in charge.queue.path]
-        return self._is_guaranteed_against(branch) and self._are_borrowed(leaving, branch)
+        return self.is_guaranteed_against(branch) and self._are_borrowed(leaving, branch)
 
-    def _is_guaranteed_against(self, queue: TenantQueue) -> bool:
+    def is_guaranteed_against(self, queue: TenantQueue) -> bool:
         return self._quotas.branches(self._queue, queue)[0] in self.guaranteed_levels
 
     def _are_borrowed(self, charges: Collection[Charge], level: TenantQueue) -> bool:
@@ -145,6 +162,35 @@ class QuotaRules:
         through its remaining pods; see `VictimSubstitution`. Pods that earlier preemptions chose, and that are not
         terminating yet, count as victims too. Victims in the preemptor's own queue are not checked.
         """
+        return all(
+            self._are_borrowed(charges, level) or self._substitution(level).covers(charges)
+            for level, charges in self._losses(victims).items()
+        )
+
+    def cuts_guarantee(self, victims: Pods) -> bool:
+        for level, charges in self._losses(victims).items():
+            if names := exceeded(level):
+                left = level.use.without([charge.load for charge in charges]).amounts
+                if any(left.get(name, 0) < level.guarantee[name] for name in names):
+                    return True
+        return False
+
+    def highest_priority(self, victims: Pods) -> float:
+        running = (charge.info for charge in self._new_victims(victims))
+        return max((self._quotas.priority_of(pod.pod) for pod in running), default=-math.inf)
+
+    def covered_among(self, victims: Pods) -> list[PodInfo]:
+        """Return the running *victims* in other queues that a guarantee covers."""
+        pods = {pod.uid: pod for pod in victims}
+        return [
+            pods[charge.info.uid]
+            for charge in self._new_victims(victims)
+            if charge.queue is not self._queue
+            and not self._are_borrowed([charge], self._quotas.branches(self._queue, charge.queue)[1])
+        ]
+
+    def _losses(self, victims: Pods) -> dict[TenantQueue, list[Charge]]:
+        """Return the pods that each other queue or subtree with *victims* would lose, with those of earlier victims."""
         lost: dict[TenantQueue, list[Charge]] = {}
         for charge in self._new_victims(victims):
             for level in charge.queue.path:
@@ -152,9 +198,7 @@ class QuotaRules:
                     lost.setdefault(level, []).append(charge)
         for level, charges in lost.items():
             charges.extend(charge for charge in self._leaving if level in charge.queue.path)
-            if not (self._are_borrowed(charges, level) or self._substitution(level).covers(charges)):
-                return False
-        return True
+        return lost
 
     def _substitution(self, level: TenantQueue) -> VictimSubstitution:
         if level not in self._substitutions:

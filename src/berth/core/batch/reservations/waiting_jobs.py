@@ -30,6 +30,7 @@ class StarvationWait(msgspec.Struct):
             without an event.
         first_reserved_s: the start of the job's first reservation.
         fair_share_until_s: the end of the time in which the job may reserve nodes to raise its queue's share.
+        awaited_for_share: the blocking pods of the latest such reservation.
         is_searching: the search was deferred, and a background task is preparing it.
         has_paused: that task has finished, so the search is not deferred again.
         model: the GPU model of the latest reservation. It is searched first, to keep the accumulated resources.
@@ -45,6 +46,7 @@ class StarvationWait(msgspec.Struct):
     wake_at_s: float = 0.0
     first_reserved_s: float = math.inf
     fair_share_until_s: float = math.inf
+    awaited_for_share: Sequence[PodUid] = ()
     is_searching: bool = False
     has_paused: bool = False
     model: str | None = None
@@ -74,6 +76,11 @@ class WaitingJobState(msgspec.Struct, eq=False):
         tried_models: the options of the last attempt, each with the GPU model of every pod.
         asks_for_nodes_since_s: the start of the delay before the job may preempt. None unless it asks for a scale-up.
         checked_as_colleague_s: when a dry run last asked whether a failing gang blocks the job.
+        evicts_again_at_s: when the job may carry out a new preemption, after one that did not let it start.
+        relocates_at_s: the time from which the job's next attempt may relocate pods. Infinity unless the job is within
+            its guarantee, and finds no victims.
+        has_tried_to_relocate: an attempt has searched for pods to relocate, in vain.
+        yielded_to: the jobs that the gang's optional members let go first, each with its number of attempts by then.
     """
 
     entry: QueueEntry
@@ -85,47 +92,48 @@ class WaitingJobState(msgspec.Struct, eq=False):
     tried_models: dict[str, ModelsOfPods] = {}
     asks_for_nodes_since_s: float | None = None
     checked_as_colleague_s: float = 0.0
+    evicts_again_at_s: float | None = None
+    relocates_at_s: float = math.inf
+    has_tried_to_relocate: bool = False
+    yielded_to: dict[PodUid, int] = {}
 
 
 class WaitingJobs:
     """Owns the state of all waiting jobs. *release_nodes* ends the node reservation of the job with a given key.
 
     Attributes:
+        states: by the uid of the job's queue entry.
         departed: the uids of the jobs that have stopped waiting for resources during this event. Some are only gated.
     """
 
     def __init__(self, queue: SchedulingQueue, release_nodes: Callable[[str], None]) -> None:
         self._queue = queue
         self._release_nodes = release_nodes
-        self._states: dict[PodUid, WaitingJobState] = {}
+        self.states: dict[PodUid, WaitingJobState] = {}
         self.departed: list[PodUid] = []
 
     def __iter__(self) -> Iterator[WaitingJobState]:
-        return iter(self._states.values())
+        return iter(self.states.values())
 
     def get(self, entry: QueueEntry) -> WaitingJobState:
         """Return a job's state. If it has none, the result is a blank state that is not stored."""
-        state = self._states.get(entry.uid)
+        state = self.states.get(entry.uid)
         return state if state and state.entry is entry else WaitingJobState(entry)
 
     def track(self, entry: QueueEntry) -> WaitingJobState:
         """Return a job's state, and store it if it is new. A dry run must not call this with a copy of an entry."""
-        state = self._states[entry.uid] = self.get(entry)
+        state = self.states[entry.uid] = self.get(entry)
         return state
 
     def end(self, entry: QueueEntry) -> None:
         """Forget everything about a job's wait, and release the nodes that are reserved for it."""
-        self._states.pop(entry.uid, None)
+        self.states.pop(entry.uid, None)
         self._release_nodes(entry.key)
-
-    def note_departure(self, uid: PodUid) -> None:
-        if uid in self._states:
-            self.departed.append(uid)
 
     def end_departed(self) -> None:
         """End the wait of each job that has left the scheduling queue during this event."""
         while self.departed:
-            if (state := self._states.get(self.departed.pop())) and self.has_left(state.entry):
+            if (state := self.states.get(self.departed.pop())) and self.has_left(state.entry):
                 self.end(state.entry)
 
     def has_left(self, entry: QueueEntry) -> bool:

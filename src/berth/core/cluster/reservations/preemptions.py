@@ -6,7 +6,8 @@ Source: k8s pkg/scheduler/framework/preemption/executor.go, ``IsPodRunningPreemp
 """
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Final
 
 from berth.api.meta import PodUid
@@ -36,6 +37,7 @@ class Preemptions:
             detects by identity.
         blocked: preemptors that would evict an undeletable victim. May include deleted and bound pods.
         unserved: preemptors that may find more victims when queue usage changes. May include deleted pods.
+        may_relocate: True during the cycle of a guaranteed job that may evict pods within guarantee as a last resort.
         retry_at_s: the earliest time at which the policy will allow more victims for a pod that found too few.
     """
 
@@ -48,10 +50,21 @@ class Preemptions:
         self.undeletable: frozenset[PodUid] = frozenset()
         self.blocked: dict[PodUid, Pod] = {}
         self.unserved: set[PodUid] = set()
+        self.may_relocate = False
         self.retry_at_s = math.inf
         self.gated: set[PodUid] = set()
         self.stuck: dict[PodUid, None] = {}
         self._by_last_victim: dict[PodUid, set[PodUid]] = {}
+
+    @contextmanager
+    def relocating(self, *, is_allowed: bool = True) -> Iterator[None]:
+        """Set `may_relocate` for the scheduling cycles in the `with` block."""
+        outer = self.may_relocate
+        self.may_relocate = is_allowed
+        try:
+            yield
+        finally:
+            self.may_relocate = outer
 
     def is_enabled_for(self, pod: Pod) -> bool:
         """Return True if the configuration enables preemption, or if *pod* has a system-critical priority.

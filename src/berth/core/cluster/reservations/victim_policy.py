@@ -5,9 +5,10 @@ kube-scheduler. Other policies can protect some pods, or rank victims by somethi
 """
 
 import math
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from itertools import compress
+from types import MappingProxyType
 from typing import Final, NamedTuple, Protocol, Self
 
 import numpy as np
@@ -112,6 +113,11 @@ class PlacedPods(NamedTuple):
         """A mask of the array positions that describe a pod. The others are padding."""
         return self.priorities < ABOVE_PRIORITIES
 
+    def put(self, mask: Mask, uids: Iterable[PodUid], *, value: bool) -> None:
+        """Set the cells of some pods in a *mask* that is shaped like the arrays. Unknown pods are ignored."""
+        cells = self.cells.cells_of(list(uids))
+        mask.put(cells[cells >= 0], value)
+
     @classmethod
     def of(cls, pods: Sequence[PodInfo], facts: Sequence[PodFact]) -> Self:
         """Build the arrays for a list of *pods*, using each pod's own priority instead of its group's.
@@ -172,11 +178,37 @@ class VictimRules(Protocol):
 
     def allows(self, victims: Pods) -> bool: ...
 
+    def cuts_guarantee(self, victims: Pods) -> bool:
+        """Return True if the *victims* together take another queue below a guarantee that it exceeds now."""
+
+    def highest_priority(self, victims: Pods) -> float:
+        """Return the highest priority of those *victims* that are not leaving anyway, or minus infinity."""
+
     def shortfall(self, victims: Pods) -> Shortfall:
         """Return the quota that the preemptor still lacks after *victims* are evicted, as a new object."""
 
     def without_limits(self) -> AbstractContextManager[None]:
         """Return a context in which simulated placements ignore queue limits."""
+
+
+class Proposal(NamedTuple):
+    """One way to make room: if the *victims* are evicted, the *members* fit on the nodes in their `spec.nodeName`.
+
+    Attributes:
+        violations: the number of victims that exceed a disruption budget.
+        disruptions: the number of evicted units that belong to groups.
+        relocated: the victims whose replacements must get a node at once, each with that node in `spec.nodeName`.
+    """
+
+    members: Pods
+    victims: tuple[PodInfo, ...]
+    violations: int = 0
+    disruptions: int = 0
+    relocated: Pods = ()
+
+
+Search = Callable[["VictimRanks"], Proposal | None]
+"""Returns the cheapest plan for one preemptor that evicts only the offered victims, or None."""
 
 
 class VictimRanks(NamedTuple):
@@ -187,11 +219,19 @@ class VictimRanks(NamedTuple):
         ranks: preemption prefers victims of low rank. A rank is in the range of priorities, or is `LEAVING_RANK`.
         rules: constraints on the set of victims. With None, any set is allowed and a gang may fall below its minimum,
             as in kube-scheduler.
+        last_resorts: if no plan exists, these functions are called in order. Each may offer more victims to a search.
+        repelling: the potential victims whose anti-affinity repels the preemptor, each with the terms' topology keys.
+            They must be evicted even from other nodes of the preemptor's domain.
     """
 
     may_evict: Mask
     ranks: Amounts
     rules: VictimRules | None = None
+    last_resorts: Sequence[Callable[[Search], Proposal | None]] = ()
+    repelling: Mapping[PodInfo, Sequence[str]] = MappingProxyType({})
+
+    def last_resort(self, search: Search) -> Proposal | None:
+        return next(filter(None, (resort(search) for resort in self.last_resorts)), None)
 
 
 class Obstacle(NamedTuple):
@@ -307,6 +347,13 @@ class PriorityPolicy:
         """Return the victims that are already terminating, and must get `maxReclaimGracePeriod`.
 
         This policy has no queues, so its result is empty.
+        """
+        return ()
+
+    def protected_nominations(self, _pod: Pod, /) -> Iterable[tuple[PodInfo, str]]:
+        """Return the nominated pods, with their nodes, whose whole topology domains the pod's anti-affinity must avoid.
+
+        kube-scheduler checks only the nominated node itself, so this policy's result is empty.
         """
         return ()
 

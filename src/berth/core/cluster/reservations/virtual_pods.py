@@ -25,6 +25,7 @@ class ReservationKind(enum.Enum):
 
     LOST_MEMBER = "kept-"  # for the replacement of a lost member
     RESTART = "restart-"  # like LOST_MEMBER, but charged to the quota, because the whole gang may restart
+    RELOCATED = "moved-"  # for the replacement of a pod within guarantee that a reclaim evicts; charged to the quota
     LATE_MEMBER = "late-"  # for the members that a started job has yet to create; charged to the quota
     STARVED_BORROWER = "held-"  # for a gang or a pod that has waited long
     STARVED_WITHIN_GUARANTEE = "owed-"  # like STARVED_BORROWER, but the job is within its queue's guarantee
@@ -80,6 +81,7 @@ def reserved_claims(pod: Pod) -> tuple[ResourceClaim, ...]:
 def takes_quota(nominated: Pod) -> bool:
     return not isinstance(nominated, VirtualPod) or nominated.purpose in (
         ReservationKind.RESTART,
+        ReservationKind.RELOCATED,
         ReservationKind.LATE_MEMBER,
     )
 
@@ -101,6 +103,7 @@ def is_for_lost_member(nominated: Pod) -> bool:
     return isinstance(nominated, VirtualPod) and nominated.purpose in (
         ReservationKind.LOST_MEMBER,
         ReservationKind.RESTART,
+        ReservationKind.RELOCATED,
     )
 
 

@@ -24,17 +24,19 @@ class WaitKind(enum.Enum):
     STARVATION_RESERVATION = "room is held for the waiting {}"
     LATE_MEMBER_RESERVATION = "room is kept for the late members of {}"
     RECOVERY_RESERVATION = "room is kept for the lost members of {}"
+    RELOCATION = "room is kept for the replacement of the evicted {}"
     RESERVED_GUARANTEE = "keeps the rest of its guarantee for an older job"
     DRIVER_THROTTLE = "would take the room of started jobs' late members, so it waits until the {} has them"
 
 
-RESERVED_FOR_RUNNING_JOB: Final = (WaitKind.LATE_MEMBER_RESERVATION, WaitKind.RECOVERY_RESERVATION)
+RESERVED_FOR_RUNNING_JOB: Final = (WaitKind.LATE_MEMBER_RESERVATION, WaitKind.RECOVERY_RESERVATION, WaitKind.RELOCATION)
 OF_ANOTHER_NAMESPACE: Final = " of another namespace"
 
 # The reasons that can follow `WaitKind.TOO_LARGE`. `kubectl why` 0.7 looks for the words "untolerated taint".
 NO_TOLERATION: Final = "each node that is large enough has an untolerated taint"
 OVERSIZED: Final = "no suitable node has {} left after its DaemonSets"
-_REASON: Final = re.compile(": ({}|{})".format(NO_TOLERATION, OVERSIZED.format(r"[\w.]+ [-./\w]+")))
+NO_MATCH: Final = "no node matches its node selector and affinity"
+_REASON: Final = re.compile(": ({}|{}|{})".format(NO_TOLERATION, NO_MATCH, OVERSIZED.format(r"[\w.]+ [-./\w]+")))
 
 _NAME: Final = r"[-.\w]*\w"
 _JOB: Final = rf"(?:pod|PodGroup)(?:(?: {_NAME})?{OF_ANOTHER_NAMESPACE}| {_NAME}(?:/{_NAME})?)|\w+/{_NAME}"

@@ -23,9 +23,12 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import (
     WITHOUT_VICTIMS,
     PlacedPods,
+    Pods,
     PreemptionPolicy,
     Preemptor,
+    Proposal,
     VictimRanks,
+    VictimRules,
 )
 from berth.core.config.plugin_args import DefaultPreemptionArgs
 from berth.core.framework.cycle_state import CycleState, StateKey
@@ -63,7 +66,7 @@ from berth.core.framework.preemption.pick_node import (
 from berth.core.framework.preemption.pod_victims import PodVictims
 from berth.core.framework.preemption.pods_by_priority import Ranking
 from berth.core.framework.preemption.victim_choice import OVER_LIMIT, VictimChoice
-from berth.core.framework.preemption.victim_plans import VictimPlan, best_of, pods_of
+from berth.core.framework.preemption.victim_plans import VictimPlan, best_of, pods_of, proposal_of
 from berth.core.framework.preemption.victim_units import (
     dry_run_by_node,
     group_priorities,
@@ -158,7 +161,7 @@ class Evaluator:
             masks = [ranks.may_evict, ranks.rules.is_conditional] if ranks.rules else [ranks.may_evict]
             policy_key = np.packbits(masks).tobytes(), len(self._cluster.assumed_uids)
         key = self._failure_key(pod, policy_key)
-        message = statuses.cached_message(key)
+        message = None if ranks and ranks.last_resorts else statuses.cached_message(key)
         if message is None:
             found = self._try(state, pod, statuses, ranks or self.rank_victims(state, pod))
             if isinstance(found, PostFilterResult):
@@ -175,19 +178,27 @@ class Evaluator:
     ) -> PostFilterResult | DryRun:
         """Search for victims. Return the PostFilter result or, if no node is a candidate, the failed dry run."""
         ask_extenders = state.get(REVIEW_VICTIMS)
-
-        def dry_run(offered: VictimRanks, rows: Rows) -> DryRun:
-            found = self.dry_run(offered, statuses, rows)
-            is_settled = self._needless_is_error or not len(found.without_victims)
-            return found if is_settled else _resolve_nodes_without_victims(found, is_reviewed=ask_extenders is not None)
-
         if ranks.rules is None:
-            found = dry_run(ranks, statuses.unschedulable_rows())
+            found = self._settled_dry_run(state, ranks, statuses, statuses.unschedulable_rows())
             return self._choose(state, pod, found) if len(found.candidates) else found
-        choice = VictimChoice(self._cluster, self._ranking, ranks, ranks.rules, self._budgets)
-        sample = partial(self._sampled, pod) if ask_extenders else None
-        search = PodVictims(self._cluster, self._ranking, choice, pod, statuses, dry_run, sample)
-        if (plan := choice.best(search.search)) is None:
+
+        def search_with(offered: VictimRanks, rules: VictimRules) -> tuple[PodVictims, VictimPlan | None]:
+            choice = VictimChoice(self._cluster, self._ranking, offered, rules, self._budgets)
+            sample = partial(self._sampled, pod) if ask_extenders else None
+            dry_run = partial(self._settled_dry_run, state)
+            search = PodVictims(self._cluster, self._ranking, choice, pod, statuses, dry_run, sample)
+            return search, choice.best(search.search)
+
+        def propose(offered: VictimRanks) -> Proposal | None:
+            plan = search_with(offered, offered.rules)[1] if offered.rules else None
+            return proposal_of(plan) if plan else None
+
+        search, plan = search_with(ranks, ranks.rules)
+        # Extenders review only the victims on the preemptor's node, and a last resort may evict on other nodes.
+        if plan is None and not ask_extenders and (last := ranks.last_resort(propose)):
+            name = last.members[0].pod.spec.node_name
+            return self._nominate(pod, name, last.victims, last.violations, last.relocated)
+        if plan is None:
             return search.found or self._no_candidate(pod, f"{OVER_LIMIT}.", explains=True)
         if ask_extenders and search.plans:
             accepted = _reviewed(ask_extenders, {name: _victims_on(name, own) for name, own in search.plans.items()})
@@ -200,6 +211,12 @@ class Evaluator:
             nodes = np.flatnonzero(search.found.ranked.rows == self._table.row_of(name))
             state.write(TIED_NODES, max(0, num_tied(search.found, nodes.item())) if len(nodes) else 0)
         return self._nominate(pod, name, pods_of(plan.units), plan.loss.violations)
+
+    def _settled_dry_run(self, state: CycleState, ranks: VictimRanks, statuses: NodeStatuses, rows: Rows) -> DryRun:
+        found = self.dry_run(ranks, statuses, rows)
+        if self._needless_is_error or not len(found.without_victims):
+            return found
+        return _resolve_nodes_without_victims(found, is_reviewed=state.get(REVIEW_VICTIMS) is not None)
 
     def _reasons(self, pod: PodInfo, statuses: NodeStatuses, rejected: Sequence[tuple[Status, Indices]]) -> str:
         """Say why no node is a candidate."""
@@ -299,7 +316,7 @@ class Evaluator:
         return sample_candidates(found, order[offset:] + order[:offset], num_candidates(self._args, len(order)))
 
     def _nominate(
-        self, pod: PodInfo, node_name: str, victims: tuple[PodInfo, ...], violations: int
+        self, pod: PodInfo, node_name: str, victims: tuple[PodInfo, ...], violations: int, relocated: Pods = ()
     ) -> PostFilterResult:
         if block_if_undeletable(self._cluster, [pod], victims):
             return _not_eligible(pod, UNDELETABLE)._replace(nominated_node_name="")
@@ -309,7 +326,12 @@ class Evaluator:
         text = f"preemption: found {what} on node {node_name}, preempting {len(victims)} victims"
         preemption.node_chosen(pod, node_name)
         eviction = Eviction(
-            preemptor=pod, node_name=node_name, victims=victims, plugin=self._plugin_name, violations=violations
+            preemptor=pod,
+            node_name=node_name,
+            victims=victims,
+            plugin=self._plugin_name,
+            violations=violations,
+            relocated=relocated,
         )
         status = Status(Code.SUCCESS, (text,)) if self._has_success_message else SUCCESS
         return PostFilterResult(status, node_name, eviction)

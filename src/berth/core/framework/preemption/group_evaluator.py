@@ -11,7 +11,7 @@ from contextlib import nullcontext
 from typing import Final
 
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.reservations.victim_policy import PreemptionPolicy, Preemptor, VictimRanks
+from berth.core.cluster.reservations.victim_policy import PreemptionPolicy, Preemptor, Proposal, VictimRanks
 from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGroup, as_one_reason
 from berth.core.framework.handle import Handle
 from berth.core.framework.preemption.dry_run import Budgets
@@ -31,7 +31,7 @@ from berth.core.framework.preemption.eligibility import (
 from berth.core.framework.preemption.group_victims import VictimSearch, plan_for
 from berth.core.framework.preemption.pods_by_priority import Ranking
 from berth.core.framework.preemption.victim_choice import OVER_LIMIT, VictimChoice
-from berth.core.framework.preemption.victim_plans import VictimPlan, pods_of
+from berth.core.framework.preemption.victim_plans import VictimPlan, proposal_of
 from berth.core.framework.preemption.victim_units import group_priorities, victim_units, whole_units
 from berth.core.framework.status import Code, Status, unresolvable, unschedulable
 
@@ -138,16 +138,24 @@ class GroupEvaluator:
         preemptor = Preemptor.of_group(members, group.priority, self._clock())
         preemptor = preemptor._replace(is_placed_close=group.is_placed_close)
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
-        plan = self._best(group, self._policy().rank_victims(preemptor, pods), terminating)
-        if isinstance(plan, VictimPlan):
+        plan = self._proposal(group, self._policy().rank_victims(preemptor, pods), terminating)
+        if isinstance(plan, Proposal):
             planned = {member.uid for member in plan.members}
             placed = [member for member in members if member.uid in planned]
             if placed and not self._policy().stays_eligible(members, placed):
                 return self._plan_for(group, placed, terminating)
-            return _found(plan, whole_units(self._cluster, pods_of(plan.units)))
+            return _found(plan, whole_units(self._cluster, plan.victims))
         if text := obstacle_text(self._cluster, self._policy(), preemptor):
             return GroupPostFilterResult(Status(plan.code, (*plan.reasons, text)), remark=text)
         return GroupPostFilterResult(plan)
+
+    def _proposal(self, group: UnfitGroup, ranks: VictimRanks, terminating: Sequence[PodInfo]) -> Proposal | Status:
+        def propose(offered: VictimRanks) -> Proposal | None:
+            found = self._best(group, offered, terminating)
+            return proposal_of(found) if isinstance(found, VictimPlan) else None
+
+        plan = self._best(group, ranks, terminating)
+        return proposal_of(plan) if isinstance(plan, VictimPlan) else ranks.last_resort(propose) or plan
 
     def _best(self, group: UnfitGroup, ranks: VictimRanks, terminating: Sequence[PodInfo]) -> VictimPlan | Status:
         if (rules := ranks.rules) is None:
@@ -182,11 +190,12 @@ class GroupEvaluator:
         return VictimSearch(cluster, group, units, Budgets(self._handle), preferred, choice).search()
 
 
-def _found(plan: VictimPlan, victims: tuple[PodInfo, ...]) -> GroupPostFilterResult:
+def _found(plan: Proposal, victims: tuple[PodInfo, ...]) -> GroupPostFilterResult:
     return GroupPostFilterResult(
         Status(Code.SUCCESS, (f"found a placement for podgroup, preempting {len(victims)} victims",)),
         {member.uid: member.pod.spec.node_name for member in plan.members},
         victims,
-        violations=plan.loss.violations,
-        disruptions=sum(unit.membership.level > 0 for unit in plan.units),
+        violations=plan.violations,
+        disruptions=plan.disruptions,
+        relocated=plan.relocated,
     )

@@ -8,6 +8,7 @@ import msgspec
 
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.reservations.victim_policy import Proposal
 from berth.core.framework.preemption.pick_node import RANK_OFFSET
 from berth.core.framework.preemption.victim_units import Membership
 
@@ -66,6 +67,11 @@ class VictimPlan(msgspec.Struct, frozen=True, eq=False):
     members: tuple[PodInfo, ...]
     units: Sequence[VictimUnit]
     loss: Loss
+
+
+def proposal_of(plan: VictimPlan) -> Proposal:
+    disruptions = sum(unit.membership.level > 0 for unit in plan.units)
+    return Proposal(plan.members, pods_of(plan.units), plan.loss.violations, disruptions)
 
 
 def pods_of(units: Iterable[VictimUnit]) -> tuple[PodInfo, ...]:

@@ -64,6 +64,7 @@ class InterPodAffinity:
         self._required_weight = args.hard_pod_affinity_weight
         self._ignores_preferences_of_others = args.ignore_preferred_terms_of_existing_pods
         self._table = handle.cluster.table
+        self._preemptions = handle.cluster.preemptions
         self._namespaces = Namespaces(
             handle.cluster.objects,
             negative_selects_all=handle.behaviours.negative_namespace_selector_matches_all,
@@ -91,7 +92,8 @@ class InterPodAffinity:
             return PreFilterResult(unresolvable(f"parsing pod: {_fault_text(terms)}"))
         if not terms.carried and not self._table.carried_terms:
             return SKIP_FILTER
-        found = required_state(self._table, self._namespaces, pod)
+        nominated = self._preemptions.policy.protected_nominations(pod.pod) if terms.required_anti else ()
+        found = required_state(self._table, self._namespaces, pod, nominated)
         if found is None:
             return SKIP_FILTER
         state.write(REQUIRED_STATE, found)

@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/framework/plugins/interpodaffinity/filtering.go.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial, reduce
 from itertools import chain, islice
 from operator import and_
@@ -147,8 +147,13 @@ class RequiredState(msgspec.Struct, eq=False):
         return found
 
 
-def required_state(table: NodeTable, namespaces: Namespaces, pod: PodInfo) -> RequiredState | None:
-    """Count the matches of all required terms by topology domain. None if no required term concerns the pod."""
+def required_state(
+    table: NodeTable, namespaces: Namespaces, pod: PodInfo, nominated: Iterable[tuple[PodInfo, str]] = ()
+) -> RequiredState | None:
+    """Count the matches of all required terms by topology domain. None if no required term concerns the pod.
+
+    The pod's anti-affinity also counts the *nominated* pods, each as if it ran on the given node.
+    """
     terms = pod.affinity_terms
     repelling: _Sums = {}
     labels: Mapping[str, str] = namespaces.labels(pod.pod.metadata.namespace)
@@ -174,7 +179,24 @@ def required_state(table: NodeTable, namespaces: Namespaces, pod: PodInfo) -> Re
             key: table.pod_counts.matches((1, each) for each in each_of) for key, each_of in required_anti.items()
         }
     anti_affinity = _anti_affinity_sums(table, required_anti, selected)
+    for other, node_name in nominated:
+        _count_on(node_name, other, table, required_anti, anti_affinity)
     return RequiredState(table, pod, required, required_anti, labels, affinity, anti_affinity, repelling, selected)
+
+
+def _count_on(
+    node_name: str, other: PodInfo, table: NodeTable, required_anti: Mapping[str, Sequence[PodSelection]], sums: _Sums
+) -> None:
+    """Add *other* to the *sums* of the anti-affinity terms that select it, in the domains of a node."""
+    meta = other.pod.metadata
+    row = table.row_of(node_name)
+    for key, selections in required_anti.items() if row is not None else ():
+        column = table.label(key)
+        is_selected = any(each.selects(meta.namespace, meta.labels, terminating=False) for each in selections)
+        if is_selected and (code := column.codes[row]) != ABSENT:
+            # The table may have cached the old array.
+            sums[key] = sums[key].copy() if key in sums else np.zeros(len(column.values), dtype=np.int64)
+            sums[key][code] += 1
 
 
 def _by_key(table: NodeTable, namespaces: Namespaces, pod: PodInfo) -> dict[str, list[PodSelection]]:

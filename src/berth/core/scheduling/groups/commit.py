@@ -29,6 +29,7 @@ from berth.core.search.condition_reasons import INVALID_GROUP, WAITING_FOR_GROUP
 from berth.core.search.failure import Failure
 from berth.core.search.gangs.cycle_types import (
     GREEDY,
+    GROUP_UNSCHEDULABLE,
     NO_MERGED_PLACEMENTS,
     NO_PLACEMENTS,
     Cause,
@@ -214,15 +215,18 @@ def failed_members(root: RootDecision, decision: Decision) -> list[tuple[Group, 
     before = decision.before_post_filter
     cause = _better_cause(decision) if status.rejected and nominations is None else None
     limit = _hard_limit(decision) if nominations is None else None
+    shared = (decision.cause or root.cause) if group.form.is_custom and status.rejected else None
     lowest = _lowest_priority(group) if decision.failures and not nominations else math.inf
     for member in members:
         own = decision.failures.get(member.uid)
         if own is not None and (status.code is not Code.ERROR or own.status.code is Code.ERROR):
             reported = _with_rejection(own.status, group, member) if status.rejected and not nominations else own.status
             reported = _as_latecomer(reported, group) if reported.rejected and member.priority > lowest else reported
-            reported = _with_cause(reported, limit)
+            reported = _with_cause(reported, limit if nominations else _for_rejected_member(shared, decision) or limit)
         elif status.ok:  # it is being bound, or is left for the next attempt
             continue
+        elif shared:
+            reported = Status(status.code, (f"{GROUP_UNSCHEDULABLE}; {shared.sentence}",))
         elif member.uid in fitting and status.rejected and nominations is None:
             reported = _with_cause(unschedulable(*root.preface, as_one_reason(status)), cause)
         elif member.uid in fitting or not status.rejected or not (before and before.rejected):
@@ -231,6 +235,17 @@ def failed_members(root: RootDecision, decision: Decision) -> list[tuple[Group, 
             reported = _with_cause(before, cause)
         failures.append((group, member, Failure(reported, nominated_node_name=(nominations or {}).get(member.uid, ""))))
     return failures
+
+
+def _for_rejected_member(shared: Cause | None, decision: Decision) -> Cause | None:
+    """Return what a member with a rejection of its own must also learn of its group's cause, *shared*.
+
+    For a group of one pod, the cause repeats that rejection, and adds at most the reason why it cannot preempt.
+    """
+    leaf = decision.leaf
+    if shared is None or len(leaf.members) > 1 or leaf.missing > 1:
+        return shared
+    return replace(shared, sentence=shared.remark) if shared.remark else None
 
 
 def _with_wait_cause(root: RootDecision, cause: Cause | None) -> Cause | None:

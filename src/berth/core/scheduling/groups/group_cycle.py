@@ -191,17 +191,19 @@ def _check_reserved_quota(core: CoreState, entry: GroupEntry, leaves: list[Leaf]
 def _trim_for_reservations(core: CoreState, entry: GroupEntry, leaves: list[Leaf]) -> list[Leaf]:
     """Return the pod groups in *leaves* without their optional members, if those could use other jobs' reservations.
 
-    Optional members are those beyond a group's minimum, and later attempts schedule them. They are dropped in two
+    Optional members are those beyond a group's minimum, and later attempts schedule them. They are dropped in three
     cases:
 
+    - A guaranteed job of another queue must get its attempt first. Nominated members stay.
     - The gang may use nodes that are reserved for another job, and it is nominated, restarting or partially bound.
       Nominated members stay in this case.
     - All members together would use quota that is reserved for another job.
     """
-    if any(reservation.members and reservation.owner != entry.key for reservation in core.queue.reservations.opened):
-        nominated = {member.uid for member in entry.members if core.cluster.nominations.node_of(member.uid)}
-        if nominated or any(leaf.group.is_restarting or leaf.group.is_partially_bound for leaf in leaves):
-            return [leaf.with_needed_members(nominated) for leaf in leaves]
+    nominated = {member.uid for member in entry.members if core.cluster.nominations.node_of(member.uid)}
+    may_use_others = any(each.members and each.owner != entry.key for each in core.queue.reservations.opened)
+    has_begun = nominated or any(leaf.group.is_restarting or leaf.group.is_partially_bound for leaf in leaves)
+    if entry.only_needed or (may_use_others and has_begun):
+        return [leaf.with_needed_members(nominated) for leaf in leaves]
     plugin = core.profiles.by_name[entry.profile].quota_plugin
     if plugin is None or not plugin.takes_reserved_quota([member for leaf in leaves for member in leaf.members]):
         return leaves

@@ -177,6 +177,7 @@ class Recorder:
             futile=tuple(each.key for each in pods if backoff.is_futile(each.pod, now_s)) if backoff else (),
             paused=tuple(pod.key for pod in pods if backoff.is_paused(pod.uid)) if backoff else (),
             awaiting_reports=tuple(pod.key for pod in pods if pod.uid in backoff.awaiting_reports) if backoff else (),
+            may_relocate=self._cluster.preemptions.may_relocate,
             shared_devices=claims.are_shared() and self._cluster.objects.version(RESOURCE_SLICE) > 0,
             collided=tuple(sorted(claims.collided)),
             unwanted=tuple(sorted(claims.unwanted)),

@@ -112,8 +112,9 @@ class Replayer:
         self._cluster.device_claims.unwanted = {
             claim.metadata.uid: claim for claim in claims if claim.metadata.uid in line.unwanted
         }
+        relocating = self._cluster.preemptions.relocating(is_allowed=line.may_relocate)
         try:
-            with self._cluster.attached(TriedModels).trying(line.models):
+            with self._cluster.attached(TriedModels).trying(line.models), relocating:
                 if line.group is None:
                     self._replay_pod(line)
                 else:

@@ -121,6 +121,7 @@ class Cause(msgspec.Struct, frozen=True):
         is_proven: False if a longer search might succeed in the unchanged cluster.
         is_throttled: the group would fit, but a group that has already started takes precedence.
         plugin: the user plugin that rejects a required member, if any.
+        remark: the end of the sentence, if it says why the group cannot preempt.
     """
 
     kind: CauseLabel
@@ -131,6 +132,7 @@ class Cause(msgspec.Struct, frozen=True):
     is_proven: bool = True
     is_throttled: bool = False
     plugin: str = ""
+    remark: str = ""
 
 
 class Decision(msgspec.Struct, frozen=True, eq=False):

@@ -342,7 +342,7 @@ def after_post_filter(failed: RootDecision, result: GroupPostFilterResult) -> Ro
 
     cause = _waiting_cause(result.victims, len(result.nominations)) if result.victims else None
     if result.remark and failed.cause and not failed.cause.plugin:  # the remark would distract from the plugin
-        cause = replace(failed.cause, sentence=f"{failed.cause.sentence}; {result.remark}")
+        cause = replace(failed.cause, sentence=f"{failed.cause.sentence}; {result.remark}", remark=result.remark)
     return replace(
         failed,
         status=extended(failed.status),

@@ -606,6 +606,11 @@ class _Statuses(msgspec.Struct, eq=False):
         if self.cache:
             self.cache.message = (self.nominations_version, key), message
 
+    def with_new_pre_filter(self) -> _Statuses:
+        state = CycleState(None, self.state.progress)
+        run_pre_filter(self.profile, state, self.pod)
+        return msgspec.structs.replace(self, state=state, cache=None)
+
     def what_if(self, rows: Rows, pods: MovablePods) -> WhatIfRunner:
         nominated = self.nominated.against(self.pod, rows)
         others = nominated.movable(np.searchsorted(rows, nominated.rows()))

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from berth.api.eviction_marks import SAFE_TO_EVICT, is_unsafe_to_evict
 from berth.api.job_operators import OPERATORS
 from berth.api.json_objects import JsonObject, items, section
 from berth.api.kueue import POD_GROUP_KEY
@@ -16,8 +17,6 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.remedies.edits import pod_spec
 from berth.tools.remedies.moves.move_plan import tolerates
 
-_SAFE_TO_EVICT: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
-_DO_NOT_DISRUPT: Final = "karpenter.sh/do-not-disrupt"
 _ALWAYS_REPLACING: Final = ("ReplicaSet", "StatefulSet", "ReplicationController")
 _FOREIGN_GROUP_KEYS: Final = (POD_GROUP_KEY, *(each.group_key for each in OPERATORS if each.group_key))
 
@@ -38,11 +37,10 @@ def reason_to_stay(world: SimulatedCluster, obj: JsonObject, taint: Taint) -> st
         return "belongs to its node"
     if owner is None:
         return "has no controller"
-    annotations = pod.metadata.annotations
     workload = world.get(owner["kind"], pod.metadata.namespace, owner["name"])
-    is_safe = annotations.get(_SAFE_TO_EVICT) == "true"
+    is_safe = pod.metadata.annotations.get(SAFE_TO_EVICT) == "true"
     reasons = {
-        "is marked as not to be evicted": annotations.get(_SAFE_TO_EVICT) == "false" or _DO_NOT_DISRUPT in annotations,
+        "is marked as not to be evicted": is_unsafe_to_evict(pod.metadata),
         f"belongs to a {owner['kind']}, and may lose its work": not is_safe and owner["kind"] not in _ALWAYS_REPLACING,
         "has local data": not is_safe and any(map(_is_local, items(obj["spec"], "volumes"))),
         "has a controller that is being deleted": workload and is_terminating(workload),

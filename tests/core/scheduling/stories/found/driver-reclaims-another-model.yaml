@@ -1,4 +1,4 @@
-# Q2 not due: Seed 25048. A driver that the guarantee of one GPU model covers evicts a borrower of another.
+# Seed 25048. A driver that the guarantee of one GPU model covers evicts a borrower of another.
 features: {"gangs": "volcano", "models": true}
 steps:
 - {"do": "Node", "name": "n0b", "offered": {"nvidia.com/gpu": 4, "cpu": 6}, "model": "L4"}

@@ -1,4 +1,4 @@
-# brake: a pod reclaims three times in vain and then pauses for a minute, while nodes stay reserved for a gang that has ended
+# a pod reclaims three times in vain and then pauses for a minute, while nodes stay reserved for a gang that has ended
 features: {}
 steps:
 - {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}

@@ -1,4 +1,4 @@
-# put back: Seed 31071. After a node is deleted and recreated, a reclaiming pod evicts one pod of its own queue too many.
+# Seed 31071. After a node is deleted and recreated, a reclaiming pod evicts one pod of its own queue too many.
 features: {}
 steps:
 - {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}

@@ -1,4 +1,4 @@
-# brake: Seed 32056. While pods of other jobs keep failing, an executor evicts again instead of pausing.
+# Seed 32056. While pods of other jobs keep failing, an executor evicts again instead of pausing.
 features: {}
 steps:
 - {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}

@@ -1,0 +1,72 @@
+"""Selects the pods within guarantee that a relocation may evict, because their replacements can start elsewhere."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+
+import numpy as np
+
+from berth.api.eviction_marks import is_unsafe_to_evict
+from berth.core.batch.quotas.quotas import PlacedUnit, Unit, quotas_of
+from berth.core.batch.reclaim.victim_order import BorrowingSubtree
+from berth.core.batch.reclaim.victim_substitution import exceeded
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.jobs.eviction_survival import survivable_evictions
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stores.kinds import POD_DISRUPTION_BUDGET
+from berth.core.framework.preemption.victim_units import membership
+
+
+def movable_units(cluster: Cluster, job: Unit, borrower: BorrowingSubtree, now_s: float) -> Iterator[PlacedUnit]:
+    """Yield the covered pods of a queue subtree that may be relocated for the pending *job*.
+
+    The pod's own queue must borrow a resource that the job is guaranteed. A team that stays within its guarantee never
+    loses a pod, however scattered its pods are.
+    """
+    candidates = borrower.reclaim_candidates
+    is_borrowing = np.zeros(len(candidates.queues), dtype=np.bool_)
+    for name in contested_by(cluster, job):
+        if name in exceeded(borrower.branch):
+            is_borrowing[candidates.queue_of[borrower.is_borrowed & (candidates.amounts(name) > 0)]] = True
+    is_covered = candidates.is_current & ~borrower.is_borrowed
+    is_possible = is_covered & is_borrowing[candidates.queue_of] & candidates.past_min_run_time(now_s)
+    for index in np.flatnonzero(is_possible).tolist():
+        unit = candidates.units[index]
+        is_allowed = unit.queue.spec.is_reclaimable and not unit.is_unpreemptable
+        if is_allowed and is_lone_pod(cluster, unit) and _may_restart(cluster, unit.pods[0]):
+            yield unit
+
+
+def contested_by(cluster: Cluster, job: Unit) -> set[str]:
+    """Return the guaranteed resources that a job competes for: its devices if it has any, and otherwise all."""
+    return set(quotas_of(cluster).contested(job.demand))
+
+
+def is_lone_pod(cluster: Cluster, unit: PlacedUnit) -> bool:
+    """Return True if *unit* is one pod whose eviction takes no other pod with it, and spends no disruption budget."""
+    pod = unit.pods[0]
+    group = cluster.group_of(pod.pod)
+    if group and (group.spec.min_count > 1 or cluster.groups.root(group) is not group):
+        return False
+    is_driver = unit.is_minimum and bool(unit.preempted_last)
+    if len(unit.pods) > 1 or is_driver or membership(cluster.groups, pod).whole:
+        return False
+    meta = pod.pod.metadata
+    budgets = cluster.objects.list(POD_DISRUPTION_BUDGET)
+    return not any(
+        budget.metadata.namespace == meta.namespace and budget.selector.matches(meta.labels) for budget in budgets
+    )
+
+
+def _may_restart(cluster: Cluster, pod: PodInfo) -> bool:
+    """Pods with DRA devices stay, because a dry run would find their claims allocated on the old node."""
+    if cluster.is_assumed(pod.uid) or pod.pod.spec.resource_claims or is_unsafe_to_evict(pod.pod.metadata):
+        return False
+    return survivable_evictions(cluster.objects, pod.pod) > 0
+
+
+def survive(cluster: Cluster, covered: Iterable[PodInfo], victims: Iterable[PodInfo]) -> bool:
+    """Return True if the controllers of the *covered* pods survive the loss of all their pods among the *victims*."""
+    losses = Counter(pod.pod.metadata.controller_uid for pod in victims)
+    return all(
+        losses[pod.pod.metadata.controller_uid] <= survivable_evictions(cluster.objects, pod.pod) for pod in covered
+    )
