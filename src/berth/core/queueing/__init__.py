@@ -20,7 +20,8 @@ In addition to kube-scheduler's gates and backoff, these delays can postpone a j
 | requeue_on_release | too few resources are free | enough may be free, or another event helps |
 | over_quota | it would exceed a quota limit | enough quota is available |
 | driver_throttle | drivers without executors fill its nodes | one gets an executor, or a timeout |
-| eviction_delay | new nodes may make preemption unnecessary | a timeout |
+| optional_members | its optional members would borrow what a guaranteed job needs | that job has had an attempt |
+| eviction_delay, relocation_timer | new nodes or ending pods may make evictions unnecessary | a timeout |
 | preemption_backoff | it preempted pods but did not start | a timeout or, for some causes, a change of the pod |
 | kubelet_rejections | a kubelet rejected two similar pods | a backoff ends, or the kubelet admits such a pod |
 | futile_retries | a check has ruled out its periodic retry | the next check, or another event |

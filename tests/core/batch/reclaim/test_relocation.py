@@ -159,6 +159,19 @@ def test_a_replacement_starts_although_its_own_reservation_fills_the_limit():
     assert (runs(world, "train"), runs(world, *SWEEPS)) == (1, 3)
 
 
+def test_a_job_relocates_pods_and_evicts_a_repelling_borrower_in_one_plan():
+    world = scattered()
+    term = {
+        "topologyKey": "example.com/rack",
+        "labelSelector": {"matchLabels": {"app": "train"}},
+        "namespaces": ["speech"],
+    }
+    apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    world.apply(workload("vision", "alone", 4, gpus=0, pod={"affinity": apart}))
+    ask(advance(world, 10))
+    assert (runs(world, "train"), runs(world, *SWEEPS), evicted(world)) == (1, 24, {"sweep3": 7, "alone": 4})
+
+
 def test_a_place_is_released_if_no_replacement_comes():
     world = scattered(team("third", 0), kind="Job", podFailurePolicy=IGNORES_EVICTIONS)
     ask(world, for_s=601)

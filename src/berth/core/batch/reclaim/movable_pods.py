@@ -19,16 +19,16 @@ from berth.core.framework.preemption.victim_units import membership
 def movable_units(cluster: Cluster, job: Unit, borrower: BorrowingSubtree, now_s: float) -> Iterator[PlacedUnit]:
     """Yield the covered pods of a queue subtree that may be relocated for the pending *job*.
 
-    The pod's own queue must borrow a resource that the job is guaranteed. A team that stays within its guarantee never
-    loses a pod, however scattered its pods are.
+    The pod's own queue must borrow a resource that the job is guaranteed, for a pod of at least the same priority. A
+    team that stays within its guarantee thus never loses a pod, however scattered its pods are.
     """
     candidates = borrower.reclaim_candidates
-    is_borrowing = np.zeros(len(candidates.queues), dtype=np.bool_)
-    for name in contested_by(cluster, job):
-        if name in exceeded(borrower.branch):
-            is_borrowing[candidates.queue_of[borrower.is_borrowed & (candidates.amounts(name) > 0)]] = True
-    is_covered = candidates.is_current & ~borrower.is_borrowed
-    is_possible = is_covered & is_borrowing[candidates.queue_of] & candidates.past_min_run_time(now_s)
+    highest_borrowing = np.full(len(candidates.queues), -np.inf)  # the priority, for each queue
+    for name in contested_by(cluster, job).intersection(exceeded(borrower.branch)):
+        borrows = borrower.is_borrowed & (candidates.amounts(name) > 0)
+        np.maximum.at(highest_borrowing, candidates.queue_of[borrows], candidates.priorities[borrows])
+    is_possible = candidates.is_current & ~borrower.is_borrowed & candidates.past_min_run_time(now_s)
+    is_possible &= candidates.priorities <= highest_borrowing[candidates.queue_of]
     for index in np.flatnonzero(is_possible).tolist():
         unit = candidates.units[index]
         is_allowed = unit.queue.spec.is_reclaimable and not unit.is_unpreemptable

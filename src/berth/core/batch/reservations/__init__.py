@@ -14,7 +14,7 @@ are pods that a job creates only after it has started, such as Spark's executors
 | 2  | Starvation            | a job waits long for nodes     | priority, reclaim, backfill | started, or no progress  |
 | 3  | Quota                 | a job waits long at a limit    | as 2, and started gangs     | started, or no progress  |
 | 4  | Older job's guarantee | the job gets reservation 2     | as 2, and jobs ahead of it  | reservation 2 ends       |
-| 5  | Recovery: lost member | a gang falls below its minimum | as 1, older partial gangs   | replaced, or timeout     |
+| 5  | Recovery: lost pod    | a gang breaks, a pod relocates | as 1, older partial gangs   | replaced, or timeout     |
 | 6  | Recovery: restart     | all members of a gang stop     | as 5                        | restarted, or timeout    |
 | 7  | Queue position        | a member fails or is drained   | priority                    | run, timeout, crash loop |
 | 8  | Late members          | a head, leader or driver runs  | priority, reclaim           | started, or timeout      |
@@ -29,7 +29,7 @@ The code for each row is in:
 2. `starvation.node_planner`
 3. `starvation.quota_planner`
 4. `berth.core.batch.quotas.reserved_guarantee`
-5. `recovery.lost_members`
+5. `recovery.lost_members`, and `recovery.relocated_pods` for the victims of a relocation
 6. `recovery.restart_detection`
 7. `recovery.queue_position`
 8. `late_members.reservations`

@@ -143,7 +143,12 @@ class Ranking:
 
     def all_on(self, rows: Rows) -> RankedPods:
         """Return all pods of the nodes in *rows*, ranked by their priority."""
-        priorities = self.placed_pods().priorities
+        self._update()
+        return self.all_as_last_seen_on(rows)
+
+    def all_as_last_seen_on(self, rows: Rows) -> RankedPods:
+        """Return `all_on` without an update, which would invalidate the `VictimRanks` of a search that hides pods."""
+        priorities = self._priorities
         return self.evictable(VictimRanks(np.ones(priorities.shape, dtype=np.bool_), priorities), rows)
 
     def catch_up(self, progress: Progress | None) -> None:

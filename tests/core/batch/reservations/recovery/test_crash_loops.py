@@ -304,3 +304,26 @@ def test_every_view_names_the_loop():
         kinds = {view: answer.because.kind for view, answer in views.about(pod).items()}
         assert kinds == dict.fromkeys(("leader", "copy", "dump", "tenant"), "crash-loop")
         assert BriefCauses(world.scheduler.dry_runs(), may_try=False).of(pod) == "crash loop"
+
+
+class _OneMemberStaysPending(FailureStage):
+    """The job works without its last member, which is like a dashboard with a wrong image."""
+
+    def _start(self, member):
+        if member.rank < 3:
+            super()._start(member)
+        else:
+            member.is_ready = True
+            member.owner.member_ready()
+
+
+def test_a_gang_with_a_member_that_never_runs_keeps_its_nodes_after_rare_crashes():
+    stage = _OneMemberStaysPending(failure_config(preempts=True), 4, {"a": 4})
+    gang = JobSet(stage, "a", "train", size=4)
+    stage.play(10)
+    colleague = IndexedJob(stage, "a", "colleague")
+    for _ in range(6):
+        stage.play(3 * HOUR_S)
+        stage.crash(gang.members[0])
+    stage.play(600)
+    assert (gang.works(), colleague.runs) == (True, [])

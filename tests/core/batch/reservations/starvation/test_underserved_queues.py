@@ -140,6 +140,18 @@ def test_a_pod_whose_eight_hours_are_over_reserves_no_other_node():
     assert [each.reason for each in stage.recorded if "Room" in each.reason] == ["RoomHeld", "RoomGivenUp"]
 
 
+def test_a_pod_gets_another_eight_hours_once_the_pods_that_outlasted_the_first_have_ended():
+    stage, small = behind_deadlines()
+    stage.play(8 * HOUR_S)
+    assert stage.reserved_nodes() == []
+    stage.submit("b", 4, 4)
+    for job in small[:2]:
+        job.end_pods(has_succeeded=True)
+        stage.play(60)
+    stage.play(HOUR_S)
+    assert len(stage.reserved_nodes()) == 1
+
+
 def test_a_gang_may_still_wait_for_the_pods_that_have_outlasted_the_eight_hours():
     stage, _ = behind_deadlines()
     stage.play(8 * HOUR_S)
