@@ -79,6 +79,7 @@ class Operator(NamedTuple):
         outranks_pod_index: those labels count even on the pod of a StatefulSet, which has an index of its own.
         driver_label: the key and value of the label of a pod that creates the job's other pods.
         group_key: the label that ties the pods of one group together, even without a PodGroup.
+        job_label: the label with the job's name on all its pods, if a launcher does not own the workers.
         replica_label: the label with the number of a role's replica, which is part of the pod's name.
         restart_label: the label that counts the restarts of the whole job.
         leaders_first: the annotation with which the other pods are created only once a leader has a node.
@@ -93,6 +94,7 @@ class Operator(NamedTuple):
     outranks_pod_index: bool = False
     driver_label: tuple[str, str] | None = None
     group_key: str = ""
+    job_label: str = ""
     replica_label: str = ""
     restart_label: str = ""
     leaders_first: str = ""
@@ -106,6 +108,7 @@ KUBEFLOW: Final = Operator(
     "kubeflow.org",
     (CustomKind("PyTorchJob", "v1"), CustomKind("MPIJob"), CustomKind("TFJob"), CustomKind("XGBoostJob")),
     has_other_kinds=True,
+    job_label="training.kubeflow.org/job-name",
     role_by_rank={"training.kubeflow.org/replica-index": REPLICA_TYPE},
     outranks_pod_index=True,
 )
@@ -113,6 +116,7 @@ TRAINER: Final = Operator("trainer.kubeflow.org", (CustomKind("TrainJob", "v1alp
 JOB_SET: Final = Operator(
     "jobset.x-k8s.io",
     (CustomKind("JobSet", "v1alpha2", is_one_job=False, is_template_immutable=True),),
+    job_label="jobset.sigs.k8s.io/jobset-name",
     replica_label="jobset.sigs.k8s.io/job-index",
     restart_label="jobset.sigs.k8s.io/restart-attempt",
     leaders_first="alpha.jobset.sigs.k8s.io/exclusive-topology",
@@ -136,6 +140,7 @@ VOLCANO: Final = Operator(
     "batch.volcano.sh",
     (CustomKind("Job", short_names=("vcjob", "vj"), is_template_immutable=True),),
     role_by_rank={"volcano.sh/task-index": TASK_KEY},
+    job_label="volcano.sh/job-name",
 )
 RAY: Final = Operator(
     "ray.io",
@@ -175,7 +180,7 @@ MEMBER_ROLES: Final = tuple(operator.roles for operator in OPERATORS if operator
 READ_LABELS: Final = frozenset(
     key
     for each in OPERATORS
-    for key in (each.roles.label, each.restart_label, *each.role_by_rank, *each.role_by_rank.values())
+    for key in (each.roles.label, each.job_label, each.restart_label, *each.role_by_rank, *each.role_by_rank.values())
     if key
 )
 """The operators' labels that affect scheduling."""

@@ -172,6 +172,26 @@ def test_a_job_relocates_pods_and_evicts_a_repelling_borrower_in_one_plan():
     assert (runs(world, "train"), runs(world, *SWEEPS), evicted(world)) == (1, 24, {"sweep3": 7, "alone": 4})
 
 
+@pytest.mark.parametrize(("mode", "victims"), [("ReadWriteOnce", 0), ("ReadWriteMany", 7)])
+def test_pods_that_share_a_volume_move_only_if_many_nodes_can_attach_it(mode, victims):
+    def with_volume(number, used):
+        name = f"data{number}"
+        storage = {"accessModes": [mode], "storageClassName": ""}
+        source = {"capacity": {"storage": "1Gi"}, "nfs": {"server": "storage", "path": "/"}}
+        bound = {"claimRef": {"namespace": "vision", "name": name}, **source, **storage}
+        claim = {"volumeName": name, "resources": {"requests": {"storage": "1Gi"}}, **storage}
+        metadata = {"annotations": {"pv.kubernetes.io/bind-completed": "yes"}}
+        volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": name}}]
+        return [
+            an_object("v1", "PersistentVolume", name, spec=bound),
+            an_object("v1", "PersistentVolumeClaim", name, namespace="vision", metadata=metadata, spec=claim),
+            workload("vision", f"sweep{number}", used, pod={"volumes": volumes}),
+        ]
+
+    world = scatter(world_with(team("vision", 24), team("speech", 8)), (7, 7, 7, 7), with_volume)
+    assert (runs(world, *SWEEPS), evicted(ask(world)).total()) == (28, victims)
+
+
 def test_a_place_is_released_if_no_replacement_comes():
     world = scattered(team("third", 0), kind="Job", podFailurePolicy=IGNORES_EVICTIONS)
     ask(world, for_s=601)

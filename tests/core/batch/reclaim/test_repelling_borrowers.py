@@ -98,6 +98,25 @@ def test_these_pods_are_no_victims(running, asked):
     assert (runs(world, "train"), evicted(world)) == (0, {})
 
 
+def test_a_queue_that_never_borrows_loses_no_pod():
+    gateway = with_port(workload("serving", "gateway", gpus=0))
+    world = played(team("serving", 2, capability=2), gpu_node("n1"), gateway, asked=with_port(train()))
+    assert (runs(world, "gateway"), evicted(world)) == (1, {})
+
+
+def test_a_borrowing_gang_with_gpus_is_not_evicted_for_a_port():
+    gang = with_port(workload("vision", "gang", 2, 7, minimum=2))
+    world = played(gpu_node("n1"), gpu_node("n2"), gang, asked=with_port(workload("speech", "small")))
+    assert (runs(world, "gang"), evicted(world)) == (2, {})
+
+
+def test_the_launcher_of_a_job_sets_covered_workers_stays():
+    of_job_set = {"spec": {"template": {"metadata": {"labels": {"jobset.sigs.k8s.io/jobset-name": "tune"}}}}}
+    parts = workload("vision", "launcher", gpus=0, pod=FROM_TRAIN), workload("vision", "worker")
+    world = played(gpu_node("n1"), gpu_node("n2"), *(merge_patch(each, of_job_set) for each in parts), asked=train())
+    assert evicted(world) == {}
+
+
 @pytest.mark.parametrize("has_worker", [True, False], ids=["with a covered worker", "without one"])
 @pytest.mark.parametrize("role", ["driver", "head"])
 def test_the_driver_or_head_of_a_covered_pod_stays(role, has_worker):

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from typing import Final
 
 import numpy as np
 
@@ -12,8 +13,11 @@ from berth.core.batch.reclaim.victim_substitution import exceeded
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.jobs.eviction_survival import survivable_evictions
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.stores.kinds import POD_DISRUPTION_BUDGET
+from berth.core.cluster.stores.kinds import PERSISTENT_VOLUME_CLAIM, POD_DISRUPTION_BUDGET
+from berth.core.cluster.table.volumes import claims_of
 from berth.core.framework.preemption.victim_units import membership
+
+_ON_MANY_NODES: Final = frozenset({"ReadWriteMany", "ReadOnlyMany"})
 
 
 def movable_units(cluster: Cluster, job: Unit, borrower: BorrowingSubtree, now_s: float) -> Iterator[PlacedUnit]:
@@ -61,7 +65,24 @@ def _may_restart(cluster: Cluster, pod: PodInfo) -> bool:
     """Pods with DRA devices stay, because a dry run would find their claims allocated on the old node."""
     if cluster.is_assumed(pod.uid) or pod.pod.spec.resource_claims or is_unsafe_to_evict(pod.pod.metadata):
         return False
-    return survivable_evictions(cluster.objects, pod.pod) > 0
+    return survivable_evictions(cluster.objects, pod.pod) > 0 and not _shares_attached_volume(cluster, pod)
+
+
+def _shares_attached_volume(cluster: Cluster, pod: PodInfo) -> bool:
+    """Return True if another pod on the node uses a ReadWriteOnce claim of *pod*. No filter knows of that."""
+    namespace = pod.pod.metadata.namespace
+    claims = (cluster.objects.get(PERSISTENT_VOLUME_CLAIM, name, namespace) for name in _claim_names(pod))
+    names = {claim.metadata.name for claim in claims if claim and _ON_MANY_NODES.isdisjoint(claim.spec.access_modes)}
+    row = cluster.table.row_of(pod.pod.spec.node_name)
+    others = cluster.table.pods(row).values() if names and row is not None else ()
+    return any(
+        other.uid != pod.uid and other.pod.metadata.namespace == namespace and not names.isdisjoint(_claim_names(other))
+        for other in others
+    )
+
+
+def _claim_names(pod: PodInfo) -> list[str]:
+    return [name for name, *_ in claims_of(pod.pod, pod.pod.spec.volumes)]
 
 
 def survive(cluster: Cluster, covered: Iterable[PodInfo], victims: Iterable[PodInfo]) -> bool:

@@ -5,12 +5,17 @@ so it is no ordinary victim, but it would block the job's guarantee for ever. Su
 plan exists.
 
 The waiting job's own anti-affinity is no reason for a reclaim, or a job could evict any borrower. DaemonSets' pods are
-spared, because they would come back. So are the drivers and heads of pods that a guarantee covers.
+spared, because they would come back. So are the drivers and heads of pods that a guarantee covers, and the pods of a
+queue whose limits keep it from borrowing. A gang with GPUs is not evicted for a port, because jobs on the host network
+share default ports by accident.
 """
 
+import math
 from collections.abc import Hashable, Iterator, Sequence
+from typing import Final
 
 from berth.api.job_operators import OPERATORS
+from berth.core.batch.quotas.pod_requests import is_device
 from berth.core.batch.quotas.quotas import PlacedUnit, TenantQueue, quotas_of
 from berth.core.batch.reclaim.victim_order import BorrowingSubtree
 from berth.core.cluster.cache import Cluster
@@ -18,6 +23,8 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import PlacedPods, VictimRanks
 from berth.core.cluster.stores.kinds import NAMESPACE
 from berth.core.plugins.node_ports import WantedPorts
+
+_JOB_LABELS: Final = tuple(filter(None, (each.job_label or each.group_key for each in OPERATORS)))
 
 
 class RepellingBorrowers:
@@ -55,6 +62,9 @@ class RepellingBorrowers:
             if cell >= 0 and ranks.may_evict.take(cell) and (placed := self._cluster.placed(uid)):
                 yield placed.info
 
+    def repels(self, pod: PodInfo) -> bool:
+        return bool(self._ports.conflicts(pod.host_ports) or self._topology_keys(pod))
+
     def _topology_keys(self, pod: PodInfo) -> list[str]:
         """Return the topology keys of the required anti-affinity terms with which *pod* repels a member."""
         return [
@@ -70,9 +80,9 @@ class RepellingBorrowers:
         found = {
             candidates.units[index]: None
             for sample, indices in candidates.with_exclusions()
-            if self._topology_keys(sample) or self._ports.conflicts(sample.host_ports)
+            if self.repels(sample)
             for index in indices
-            if is_evictable[index]
+            if is_evictable[index] and (not _is_gpu_gang(candidates.units[index]) or self._topology_keys(sample))
         }
         covered_jobs = set(self._covered_jobs(borrower)) if found else set()
         return [unit for unit in found if not self._is_spared(unit, borrower.branch, covered_jobs)]
@@ -85,6 +95,9 @@ class RepellingBorrowers:
                 yield from _group_keys(pod)
 
     def _is_spared(self, unit: PlacedUnit, branch: TenantQueue, covered_jobs: set[Hashable]) -> bool:
+        spec = unit.queue.spec
+        if spec.guarantee and all(spec.limit.get(name, math.inf) <= most for name, most in spec.guarantee.items()):
+            return True
         minimum = unit.minimum
         is_gang_covered = minimum and not self._quotas.coverage.is_borrowed(minimum.pods[0].uid, branch)
         launchers = minimum.preempted_last if minimum and is_gang_covered else ()
@@ -96,11 +109,16 @@ class RepellingBorrowers:
         )
 
 
+def _is_gpu_gang(unit: PlacedUnit) -> bool:
+    return len(unit.pods) > 1 and any(map(is_device, unit.demand))
+
+
 def _jobs_led_by(pod: PodInfo) -> Iterator[Hashable]:
-    """Yield what the pods that cannot outlive *pod* would have as their controller's uid, or as their group key."""
+    """Yield what the pods that cannot outlive *pod* would have as their controller's uid, or as their job's label."""
     meta = pod.pod.metadata
     yield pod.uid
-    yield from _group_keys(pod)
+    if not any(map(is_device, pod.asked)):
+        yield from _group_keys(pod)
     heads = (each.roles for each in OPERATORS if each.roles.needed_value)
     if meta.controller_uid and any(meta.labels.get(roles.label) == roles.needed_value for roles in heads):
         yield meta.controller_uid
@@ -108,4 +126,4 @@ def _jobs_led_by(pod: PodInfo) -> Iterator[Hashable]:
 
 def _group_keys(pod: PodInfo) -> Iterator[Hashable]:
     meta = pod.pod.metadata
-    return ((meta.namespace, meta.labels[each.group_key]) for each in OPERATORS if each.group_key in meta.labels)
+    return ((meta.namespace, key, meta.labels[key]) for key in _JOB_LABELS if key in meta.labels)
