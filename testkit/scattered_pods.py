@@ -8,7 +8,6 @@ from testkit.worlds import a_workload, ended
 
 from berth.api.json_objects import merge_patch
 
-IGNORES_EVICTIONS = {"rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]}
 HOSTNAME = "kubernetes.io/hostname"
 
 

@@ -1,9 +1,10 @@
 """The last resorts of a guaranteed job, with the real API server and Job controller. The test is the kubelet."""
 
 import pytest
+from testkit.failures.jobs import IGNORES_EVICTIONS
 from testkit.live.quotas import a_quota, a_team_pod, install_quota_crd, quota_profile
 from testkit.live.scene import ALONE, Scene
-from testkit.scattered_pods import IGNORES_EVICTIONS, gpu_node
+from testkit.scattered_pods import gpu_node
 from testkit.servers.client import PODS
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane

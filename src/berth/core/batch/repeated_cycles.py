@@ -34,10 +34,12 @@ class RepeatedCycles:
         self._timer = timer
 
     def run(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
-        outcome = self._run_with_bypass(attempt, cycle, unfit)
-        failure = unfit(outcome)
-        if failure is None or failure.victims or not self._timer.is_due(attempt.entry):
-            return outcome
+        if not attempt.may_relocate:  # otherwise the attempt was suspended in its last cycles
+            outcome = self._run_with_bypass(attempt, cycle, unfit)
+            failure = unfit(outcome)
+            if failure is None or failure.victims or not self._timer.is_due(attempt.entry):
+                return outcome
+            attempt.may_relocate = True
         if not self._core.cluster.is_dry_run:
             attempt.entry.shortage = None  # or a group's cycle would repeat its last result without a search
         with self._core.cluster.preemptions.relocating():

@@ -40,6 +40,7 @@ class Attempt(msgspec.Struct, eq=False):
         has_time_slice: True if the current run is charged to the CPU time that its namespace gets for slow work.
         rest: for a large gang that is placed in chunks, the members that still need a node.
         bypassed_reservations: the reservations of other jobs that this attempt may ignore after a failed cycle.
+        may_relocate: the ordinary cycles have found no victims, and the current ones may relocate pods.
         model: with quotas per GPU model, the model that the current cycle tries.
         failures: for each GPU model on which the pod or gang did not fit, the preemption that it would need there.
         line: what the attempt last waited for, such as a busy extender. It is a key of `WaitingAttempts.wait_lists`.
@@ -55,6 +56,7 @@ class Attempt(msgspec.Struct, eq=False):
     has_time_slice: bool = False
     rest: RemainingMembers | None = None
     bypassed_reservations: tuple[NodeReservation, ...] = ()
+    may_relocate: bool = False
     model: str = ""
     failures: dict[str, Unfit] = {}
     line: Hashable = None

@@ -1,9 +1,11 @@
 """After ten minutes, a guaranteed job may evict a borrowing queue's covered pods that can restart elsewhere."""
 
 import pytest
+from testkit.drivers.recordings import Tape
+from testkit.failures.jobs import IGNORES_EVICTIONS, IndexedJob
+from testkit.failures.stage import FailureStage, failure_config
 from testkit.scattered_pods import (
     HOSTNAME,
-    IGNORES_EVICTIONS,
     advance,
     evicted,
     gpu_node,
@@ -46,6 +48,20 @@ def test_a_guaranteed_job_starts_after_ten_minutes_and_the_borrower_keeps_its_gu
 def test_victims_that_come_back_at_once_cause_no_loop_in_a_week():
     world = ask(scattered(), for_s=WEEK_S)
     assert (runs(world, "train"), runs(world, *SWEEPS), evicted(world).total()) == (1, 24, 7)
+
+
+def test_a_recording_replays_a_relocation():
+    stage = FailureStage(failure_config(preempts=True), 2, {"a": 1, "b": 1})
+    small = [IndexedJob(stage, "b", f"small{number}", gpus=2) for number in range(8)]
+    stage.play(60)
+    for job in {job.members[0].node: job for job in small}.values():
+        job.end_pods(has_succeeded=True)
+    stage.play(60)
+    tape = Tape(stage.scheduler)
+    whole = IndexedJob(stage, "a", "whole")
+    stage.play(900)
+    assert (whole.works(), len(stage.victims), sum(job.works() for job in small)) == (True, 3, 4)
+    tape.check()
 
 
 def test_a_gang_relocates_pods_too():

@@ -55,10 +55,8 @@ def is_lone_pod(cluster: Cluster, unit: PlacedUnit) -> bool:
     if len(unit.pods) > 1 or is_driver or membership(cluster.groups, pod).whole:
         return False
     meta = pod.pod.metadata
-    budgets = cluster.objects.list(POD_DISRUPTION_BUDGET)
-    return not any(
-        budget.metadata.namespace == meta.namespace and budget.selector.matches(meta.labels) for budget in budgets
-    )
+    budgets = cluster.objects.list(POD_DISRUPTION_BUDGET, meta.namespace)
+    return not any(budget.selector.matches(meta.labels) for budget in budgets)
 
 
 def _may_restart(cluster: Cluster, pod: PodInfo) -> bool:

@@ -33,6 +33,7 @@ from berth.core.search.nodes.filters import CycleError
 from berth.core.search.nodes.find_nodes import Found, NodeFinder
 
 _MOST_PLANS: Final = 8  # each costs a whole search for victims
+_ENOUGH_VICTIMS: Final = 200  # of all proposals together; each costs about a millisecond, while other pods wait
 _MOST_NODES: Final = 16  # on which borrowers may make room for one replacement; each costs a scheduling cycle
 
 FinderOf = Callable[[Pod], NodeFinder | None]
@@ -108,6 +109,7 @@ class Relocation:
         pods.put(is_conditional, movable, value=True)
         rules = _RelocationRules(self._cluster, self._job, is_conditional, self._now_s, movable)
         plans = []
+        num_victims = 0
         for _ in range(_MOST_PLANS):
             if (proposal := search(ranks._replace(may_evict=may_evict.copy(), rules=rules, last_resorts=()))) is None:
                 break
@@ -115,7 +117,8 @@ class Relocation:
             if isinstance(result, Proposal):
                 plans.append(result)
             closed = (isinstance(result, _Failure) and result.node_name) or self._costliest_node(proposal.victims)
-            if (row := self._cluster.table.row_of(closed)) is None:
+            num_victims += len(proposal.victims)
+            if (row := self._cluster.table.row_of(closed)) is None or (plans and num_victims > _ENOUGH_VICTIMS):
                 break
             pods.put(may_evict, self._cluster.table.pods(row), value=False)
         return min(
