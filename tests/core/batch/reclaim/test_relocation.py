@@ -51,7 +51,14 @@ def test_victims_that_come_back_at_once_cause_no_loop_in_a_week():
 
 
 def test_a_recording_replays_a_relocation():
-    stage = FailureStage(failure_config(preempts=True), 2, {"a": 1, "b": 1})
+    config = failure_config(preempts=True)
+    (profile,) = config["profiles"]
+    for plugins in (
+        profile["plugins"]["multiPoint"]["enabled"],
+        profile["pluginConfig"],
+    ):  # tapes lack bundled plugins
+        plugins[:] = [each for each in plugins if each["name"] != "DevicePacking"]
+    stage = FailureStage(config, 2, {"a": 1, "b": 1})
     small = [IndexedJob(stage, "b", f"small{number}", gpus=2) for number in range(8)]
     stage.play(60)
     for job in {job.members[0].node: job for job in small}.values():
