@@ -9,6 +9,7 @@ from berth.core.scheduling.cache_audit import OUTDATED as AUDIT_OUTDATED
 from berth.core.scheduling.core_state import request_rules
 from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
 from berth.core.search.condition_reasons import WAITING_FOR_OTHER_SCHEDULER, WAITING_FOR_WATCH
+from berth.core.search.gangs.cycle_types import GROUP_UNSCHEDULABLE
 from berth.core.search.gangs.failure_messages import REJECTED_BY_PLUGIN
 from berth.core.search.gangs.fit_upper_bounds import MAX_SHAPES, by_spec, shape_of
 from berth.core.search.nodes.diagnosis import left_out
@@ -20,6 +21,7 @@ __all__ = [
     "AUDIT_NOMINATION",
     "AUDIT_OUTDATED",
     "BACKOFF",
+    "GROUP_UNSCHEDULABLE",
     "MAX_SHAPES",
     "POLICY_ANNOTATION",
     "RECOVERY_RESERVATION_S",

@@ -102,7 +102,7 @@ _POD_LABELS: Final = READ_LABELS | word_set("""
     app.kubernetes.io/managed-by apps.kubernetes.io/pod-index statefulset.kubernetes.io/pod-name
     controller-revision-hash controller-uid job-name pod-template-generation pod-template-hash
     batch.kubernetes.io/controller-uid batch.kubernetes.io/job-completion-index batch.kubernetes.io/job-name
-    berth.dev/placeholder berth.dev/placeholder-of scheduling.x-k8s.io/pod-group
+    berth.dev/placeholder berth.dev/placeholder-of jobset.sigs.k8s.io/job-index scheduling.x-k8s.io/pod-group
     kueue.x-k8s.io/managed kueue.x-k8s.io/podset kueue.x-k8s.io/queue-name
 """)
 _TAINTS: Final = word_set("""

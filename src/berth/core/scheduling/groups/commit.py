@@ -226,7 +226,7 @@ def failed_members(root: RootDecision, decision: Decision) -> list[tuple[Group, 
         elif status.ok:  # it is being bound, or is left for the next attempt
             continue
         elif shared:
-            reported = Status(status.code, (f"{GROUP_UNSCHEDULABLE}; {shared.sentence}",))
+            reported = Status(status.code, (f"{GROUP_UNSCHEDULABLE}; {shared.sentence}",), status.plugin)
         elif member.uid in fitting and status.rejected and nominations is None:
             reported = _with_cause(unschedulable(*root.preface, as_one_reason(status)), cause)
         elif member.uid in fitting or not status.rejected or not (before and before.rejected):
