@@ -1,5 +1,6 @@
 """Authorization, and the cache of reviews."""
 
+import asyncio
 from typing import Any
 
 import pytest
@@ -8,7 +9,7 @@ from testkit.fakes.reviews import ACCESS_REVIEWS, FakeApi, HandClock, pace
 from berth.kube.errors import ForbiddenError, ServerError, TransportError
 from berth.process.metrics.auth_metrics import AuthMetrics
 from berth.process.metrics.instruments import MetricRegistry
-from berth.process.runtime.serving.access_reviews import ReviewCache, ReviewError
+from berth.process.runtime.serving.access_reviews import ReviewCache, ReviewError, TooManyReviewsError
 from berth.process.runtime.serving.authentication import ANONYMOUS, User
 from berth.process.runtime.serving.authorization import Authorizer, Decision
 
@@ -183,6 +184,32 @@ async def test_memory_keeps_only_so_many_answers_and_drops_the_oldest() -> None:
     for number in (1, 2, 3, 3, 2, 1):
         assert await ask(number) == number
     assert asked == [1, 2, 3, 1]
+
+
+async def test_a_flood_of_wrong_tokens_is_refused_and_spares_the_accepted_ones() -> None:
+    time = HandClock()
+    cache = ReviewCache(lambda: time.now_s, limit=2)
+    may_answer = asyncio.Event()
+
+    async def accept():
+        return "prometheus", 10.0
+
+    async def refuse():
+        await may_answer.wait()
+        return None, 10.0
+
+    await cache.get(b"right", accept)
+    for _ in range(2):  # the second flood shows that the first has not displaced the accepted token
+        may_answer.clear()
+        flood = [asyncio.ensure_future(cache.get(b"%d %f" % (n, time.now_s), refuse)) for n in range(400)]
+        await asyncio.sleep(0)
+        with pytest.raises(TooManyReviewsError):
+            await cache.get(b"new", accept)
+        time.now_s += 30
+        assert await cache.get(b"right", accept) == "prometheus"
+        may_answer.set()
+        assert await asyncio.gather(*flood) == [None] * 400
+    assert await cache.get(b"new", accept) == "prometheus"
 
 
 async def test_an_answer_that_holds_for_no_time_is_not_remembered() -> None:

@@ -106,6 +106,18 @@ async def test_an_unknown_token_gets_401_even_on_open_paths(tmp_path: Path) -> N
 
 
 @pytest.mark.slow
+async def test_a_surplus_review_gets_429(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with running(tmp_path, api=monitored_api()) as server:
+        assert (await server.ask("/metrics", bearer="prometheus"))[0] == 200
+        monkeypatch.setattr("berth.process.runtime.serving.access_reviews._MOST_PENDING", 0)
+        status, text, headers = await server.ask("/metrics", bearer="forged")
+        assert (status, json.loads(text)["reason"], headers["Retry-After"]) == (429, "TooManyRequests", "5")
+        assert (await server.ask("/metrics"))[0] == 429, "an anonymous request needs an access review"
+        assert (await server.ask("/metrics", bearer="prometheus"))[0] == 200
+        assert (await server.ask("/healthz"))[0] == 200
+
+
+@pytest.mark.slow
 async def test_without_an_answer_from_the_api_server_nothing_is_shown(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -22,6 +22,7 @@ from berth.process.metrics.client_metrics import NO_ANSWER
 
 REVIEW_QPS: Final = 200.0  # as in k8s apiserver's delegating clients
 REVIEW_BURST: Final = 400  # likewise
+_MOST_PENDING: Final = 400  # reviews of new keys; the last of them waits two seconds at that rate
 _TIMEOUT_S: Final = 10.0  # likewise
 _TRIES: Final = 5  # this and the next three are k8s apiserver's default backoff for webhooks
 _BACKOFF_FIRST_S: Final = 0.5
@@ -35,6 +36,10 @@ S = TypeVar("S", bound=msgspec.Struct)
 
 class ReviewError(Exception):
     """A review failed or its response is invalid. The text names the kind of review and the reason."""
+
+
+class TooManyReviewsError(Exception):
+    """So many reviews are pending that a further one is not started."""
 
 
 class TokenReviewStatus(msgspec.Struct):
@@ -121,24 +126,37 @@ class Reviewer(Generic[S]):
 
 
 class ReviewCache(Generic[V]):
-    """Caches up to *limit* results, each for its own time. Concurrent requests for one key share a review."""
+    """Caches up to *limit* results, each for its own time. Concurrent requests for one key share a review.
 
-    def __init__(self, monotonic: Callable[[], float], limit: int = 4096) -> None:
+    A flood of wrong tokens must not harm the clients that were accepted before. So the results that pass *is_accepted*
+    have their own *limit*, and their keys are reviewed again however many reviews are pending.
+    """
+
+    def __init__(
+        self, monotonic: Callable[[], float], limit: int = 4096, is_accepted: Callable[[V], bool] = bool
+    ) -> None:
         self._monotonic = monotonic
         self._limit = limit
-        self._known: dict[bytes, tuple[V, float]] = {}
+        self._is_accepted = is_accepted
+        self._accepted: dict[bytes, tuple[V, float]] = {}
+        self._refused: dict[bytes, tuple[V, float]] = {}
         self._asked: dict[bytes, asyncio.Task[tuple[V, float]]] = {}
 
     async def get(self, key: bytes, ask: Callable[[], Awaitable[tuple[V, float]]]) -> V:
         """Return the cached result for *key*, or else call *ask*.
 
         *ask* returns a result and its lifetime in seconds. Errors are not cached.
+
+        Raises:
+            TooManyReviewsError: the key needs a review, and was not accepted before.
         """
-        known = self._known.get(key)
+        known = self._accepted.get(key) or self._refused.get(key)
         if known is not None and self._monotonic() < known[1]:
             return known[0]
         task = self._asked.get(key)
         if task is None:
+            if len(self._asked) >= _MOST_PENDING and key not in self._accepted:
+                raise TooManyReviewsError(f"{_MOST_PENDING} reviews of other requests are pending")
             task = self._asked[key] = asyncio.ensure_future(ask())
             task.add_done_callback(lambda done: self._answered(key, done))
         return (await asyncio.shield(task))[0]  # the first client may disconnect while others still wait
@@ -148,8 +166,9 @@ class ReviewCache(Generic[V]):
         if task.cancelled() or task.exception() is not None:
             return
         answer, ttl_s = task.result()
-        if ttl_s > 0:
-            self._known.pop(key, None)
-            self._known[key] = (answer, self._monotonic() + ttl_s)
-            while len(self._known) > self._limit:
-                del self._known[next(iter(self._known))]
+        self._accepted.pop(key, None)
+        self._refused.pop(key, None)
+        known = self._accepted if self._is_accepted(answer) else self._refused
+        known[key] = (answer, self._monotonic() + ttl_s)
+        if len(known) > self._limit:
+            del known[next(iter(known))]

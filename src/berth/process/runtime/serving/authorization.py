@@ -74,7 +74,7 @@ class Authorizer:
         self._ttl_s = {True: allowed_ttl_s, False: denied_ttl_s}
         self._metrics = metrics
         self._clock = clock
-        self._cache: ReviewCache[Decision] = ReviewCache(clock.monotonic)
+        self._cache: ReviewCache[Decision] = ReviewCache(clock.monotonic, is_accepted=lambda it: it.allowed)
         self._reviewer = None
         if api is not None:
             self._reviewer = Reviewer(

@@ -24,7 +24,7 @@ from berth.process.runtime.serving.access_reviews import ReviewError
 from berth.process.runtime.serving.authorization import Authorizer
 from berth.process.runtime.serving.caller_permissions import Caller, MissingRightError
 from berth.process.runtime.serving.messages import JSON, Request, Response
-from berth.process.runtime.serving.server import NO_SNIFFING, status_response
+from berth.process.runtime.serving.server import NO_SNIFFING, status_response, too_many_requests
 from berth.process.runtime.serving.time_budget import OverBudgetError, TimeBudget
 from berth.process.runtime.unsupported_claims import UNREAD_CLAIMS, waits_for_unread_claims
 from berth.tools.explain.document import Because, Explanation
@@ -74,7 +74,7 @@ class QueryPages:
         except ReviewError as error:
             return status_response(500, f"authorization failed: {error}")
         except OverBudgetError as error:
-            return Response(status_response(429, str(error)).body, 429, JSON, {**NO_SNIFFING, "Retry-After": "5"})
+            return too_many_requests(str(error))
 
     async def _explain(self, request: Request, caller: Caller) -> Response:
         namespace, _, name = request.path.removeprefix("/explain/").partition("/")

@@ -25,7 +25,7 @@ from msgspec import structs
 from berth.api.log_record import V3, fields
 from berth.core.config.options import RunOptions
 from berth.process.runtime.logs import RepeatedWarnings
-from berth.process.runtime.serving.access_reviews import ReviewError
+from berth.process.runtime.serving.access_reviews import ReviewError, TooManyReviewsError
 from berth.process.runtime.serving.authentication import Authenticator, Refused, User, peer_of
 from berth.process.runtime.serving.authorization import Authorizer
 from berth.process.runtime.serving.connections import Connections, HasContext
@@ -37,7 +37,7 @@ _LOG = logging.getLogger(__name__)
 _SHOWN: Final = 100  # characters of a path that are logged; clients choose it
 _BACKLOG: Final = 128  # as many as the connections that the server keeps open
 NO_SNIFFING: Final = {"X-Content-Type-Options": "nosniff"}
-_REASONS: Final = {401: "Unauthorized", 403: "Forbidden", 404: "NotFound", 500: "InternalError"}
+_REASONS: Final = {401: "Unauthorized", 403: "Forbidden", 404: "NotFound", 429: "TooManyRequests", 500: "InternalError"}
 
 
 class ListenError(ServingError):
@@ -141,7 +141,11 @@ class SecureServer:
 
     async def _answer(self, request: Request) -> Response:
         began_s = time.monotonic()
-        response = await self._respond(request)
+        try:
+            response = await self._respond(request)
+        except TooManyReviewsError as error:
+            self._warnings.failed("request refused", error)
+            response = too_many_requests(str(error))
         response = structs.replace(response, headers={"Cache-Control": "no-cache, private", **response.headers})
         if _LOG.isEnabledFor(V3):
             took_s = time.monotonic() - began_s
@@ -168,6 +172,10 @@ class SecureServer:
         if page is None:
             return Response("404 page not found\n", 404, headers=NO_SNIFFING)
         return await page(structs.replace(request, user=user))
+
+
+def too_many_requests(message: str) -> Response:
+    return Response(status_response(429, message).body, 429, JSON, {**NO_SNIFFING, "Retry-After": "5"})
 
 
 def status_response(code: int, message: str) -> Response:
