@@ -94,6 +94,7 @@ nav:
       - reference/values.md
       - reference/configuration.md
       - reference/timeouts.md
+      - reference/limits.md
       - reference/gang-rules.md
       - reference/plugins.md
       - reference/bundled-plugins.md

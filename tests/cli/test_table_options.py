@@ -8,6 +8,7 @@ from testkit.simulations import printed, run_of, simulated, waits
 
 from berth.cli.size import size
 from berth.simulated.worlds.time_annotations import CHECKPOINTS_EVERY, annotated_s
+from berth.tools.records.input_budget import InputBudget
 from berth.tools.remedies.edits import pod_spec
 from berth.tools.sources.files import joined, read_source
 
@@ -32,7 +33,7 @@ def with_cells(title, *cells):
 
 
 def read(*paths, **columns):
-    return joined([read_source(str(path), "default", "", columns=columns) for path in paths])
+    return joined([read_source(str(path), "default", "", InputBudget(), columns=columns) for path in paths])
 
 
 def priorities(snapshot):

@@ -10,7 +10,7 @@ import json
 import re
 from collections.abc import Iterator
 from sys import intern
-from typing import Any, Final
+from typing import IO, Any, Final
 
 import yaml
 
@@ -56,6 +56,14 @@ class TextError(yaml.YAMLError):
         super().__init__(f"line {line}: {problem}")
         self.line = line
         self.problem = problem
+
+
+def read_at_most(file: IO[bytes], most_mib: int) -> bytes:
+    """Read a file of settings or credentials, which may be a pipe. Raises `OSError`, also if it is too large."""
+    data = file.read((most_mib << 20) + 1)
+    if len(data) > most_mib << 20:
+        raise OSError(0, f"it is larger than the limit of {most_mib} MiB")
+    return data
 
 
 def text_of(data: bytes) -> str:

@@ -5,6 +5,7 @@ import logging
 import os
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
 from berth.core.config.field_errors import ConfigError
@@ -18,10 +19,17 @@ _BROKEN_PIPE: Final = 141  # the exit code that shells expect after SIGPIPE
 
 
 def exit_code_of(command: Callable[[], int]) -> int:
-    """Run *command*. For bad input, print the error and return 1."""
+    """Run *command*. For bad input or exhausted memory, print the error and return 1."""
     gc.set_threshold(*COLLECT_AFTER)
     for name in QUIET_LOGGERS:
         logging.getLogger(name).addHandler(logging.NullHandler())
+    with suppress(MemoryError):  # the message below needs the memory that the traceback's frames hold
+        return _run(command)
+    print("Error: out of memory; give the command more memory, or a smaller input", file=sys.stderr)
+    return 1
+
+
+def _run(command: Callable[[], int]) -> int:
     try:
         code = command()
         sys.stdout.flush()

@@ -10,6 +10,7 @@ from berth.cli.cluster_copy_answers import CopyAnswers, answers_on
 from berth.cli.html_output import overview_html, pod_html
 from berth.cli.leader_answers import explain_live, with_leaders_causes
 from berth.cli.leader_query import LeaderReply, may_ask_leader
+from berth.cli.limit_flag import limits_of
 from berth.cli.new_workloads import has_untested_replicas, named_manifests, without_note_on_checked_quotas
 from berth.cli.pod_arguments import names_in, parse_selector
 from berth.cli.pod_names import NAMED_KINDS, Named
@@ -45,13 +46,14 @@ def answer_text(
     sources = args.sources
     if reply is not None:
         return _rendered(args, explain_live(args, names[0], reply, lambda it: on_copy(it).about_one(names[0])))
-    manifests = [read_files(args.filename, namespace)] if args.filename else []
+    manifests = [read_files(args.filename, namespace, limits=limits_of(args))] if args.filename else []
     names = [*names, *(name for each in manifests for name in names_in(each, namespace))]
     pod_name = names[0].name if [each.kind for each in names] == ["Pod"] else ""
     asked = Id(*names[0]) if names else Id("", "" if args.all_namespaces else namespace, "")
     shows_commands = not args.all_namespaces or args.output != "text"
     snapshot = joined(
-        [_read(args, sources, namespace, asked if shows_commands and not manifests else None), *manifests]
+        [_read(args, sources, namespace, asked if shows_commands and not manifests else None), *manifests],
+        limits_of(args),
     )
     if names and not pod_name:
         snapshot = without_note_on_checked_quotas(snapshot)

@@ -7,11 +7,19 @@ import ssl
 from pathlib import Path
 from typing import Final
 
+from berth.api.documents import read_at_most
 from berth.kube.errors import CredentialsError, CredentialsPendingError
 
 _LOG = logging.getLogger(__name__)
 
+_MOST_MIB: Final = 16  # a kubeconfig of 2000 clusters, each with its CA, certificate and key
 _CERTIFICATE: Final = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)")
+
+
+def read_file(path: str) -> bytes:
+    """Return the content of a kubeconfig, or of a file that it names. Raises `OSError`, also if it is too large."""
+    with Path(path).open("rb") as file:
+        return read_at_most(file, _MOST_MIB)
 
 
 def read_pem(path: str, data: str = "") -> str:
@@ -78,6 +86,6 @@ def expiry_of(cert_pem: str) -> float:
 
 def _read(path: str) -> bytes:
     try:
-        return Path(path).read_bytes()
+        return read_file(path)
     except OSError as error:
         raise CredentialsPendingError(f"{path}: {error.strerror}") from error

@@ -21,6 +21,7 @@ from msgspec.structs import asdict, replace
 from berth.api.documents import DocumentReader, TextError, text_of
 from berth.api.json_objects import without_nulls
 from berth.api.yaml_scalars import LETTERS
+from berth.kube.credential_files import read_file
 from berth.kube.errors import CredentialsError
 
 PLUGIN_EXTENSION = "client.authentication.k8s.io/exec"
@@ -182,7 +183,7 @@ def load_yaml(data: bytes) -> Any:
 
 def _parsed(path: str) -> dict[str, Any]:
     try:
-        config = load_yaml(_piped(path) if Path(path).is_fifo() else Path(path).read_bytes())
+        config = load_yaml(_piped(path) if Path(path).is_fifo() else read_file(path))
     except OSError as error:
         raise CredentialsError(error.strerror or str(error)) from error
     except TextError as error:
@@ -195,7 +196,7 @@ def _parsed(path: str) -> dict[str, Any]:
 @functools.cache
 def _piped(path: str) -> bytes:
     """Read a pipe, as in ``--kubeconfig <(decrypt config)``, and cache the result: it can be read only once."""
-    return Path(path).read_bytes()
+    return read_file(path)
 
 
 def _entry(

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 from testkit.drivers.recordings import replayed, taped_world
 
-from berth.tools.records import recording_files
+from berth.simulated.worlds.input_limits import InputLimits
+from berth.simulated.worlds.snapshot import InputError
 from berth.tools.records.recording_files import RecordingError, RecordingFile, SegmentWriter, compress, segments_of
 
 
@@ -29,13 +30,19 @@ def state() -> bytes:
         (b'{"manifest":{"kind":1}}', "at `$.kind`"),
         (b'{"t":1e99,"stuck":[]}', "at `$.t`"),
         (b'{"in":"\xff"}', "this is no line"),
-        pytest.param(b" " * 100_000, "a line must be shorter", id="a line without end"),
     ],
 )
-def test_an_error_names_the_line(state: bytes, line: bytes, error: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(recording_files, "_MAX_LINE_BYTES", 50_000)
+def test_an_error_names_the_line(state: bytes, line: bytes, error: str) -> None:
     with pytest.raises(RecordingError, match=f"^file:5: .*{re.escape(error)}"):
         list(RecordingFile("file", compress(state) + compress(line + b"\n")).lines())
+
+
+def test_only_the_state_of_a_recording_counts_as_objects(state: bytes) -> None:
+    limits = InputLimits(objects=state.count(b"\n"))
+    assert len(list(RecordingFile("file", state + b'{"stuck":[]}\n' * 100, limits).lines())) == 104
+    manifest = b'{"manifest":{"apiVersion":"v1","kind":"LimitRange","metadata":{"name":"a"}}}\n'
+    with pytest.raises(InputError, match=r"^file: the input exceeds the limit of 4 objects"):
+        list(RecordingFile("file", state + manifest, limits).lines())
 
 
 def test_the_file_of_a_killed_process_is_read_up_to_its_last_whole_line(state: bytes, tmp_path: Path) -> None:

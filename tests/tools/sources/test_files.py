@@ -120,12 +120,3 @@ def test_gzip_data_that_passes_the_checksum_of_a_tar_header_is_no_archive(tmp_pa
     assert lacking == 0
     (tmp_path / "a.gz").write_bytes(data)
     assert read_files([tmp_path / "a.gz"]).objects == PODS
-
-
-def test_a_small_archive_cannot_fill_the_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("berth.tools.sources.archives._MAX_UNPACKED_MIB", 1)
-    (tmp_path / "a.gz").write_bytes(gzip.compress(TEXT.encode().ljust(2**20)))
-    assert read_files([tmp_path / "a.gz"]).objects == PODS
-    (tmp_path / "a.gz").write_bytes(gzip.compress(TEXT.encode().ljust(2**20 + 1)))
-    with pytest.raises(InputError, match=r"a\.gz: unpacks to more than 1 MiB"):
-        read_files([tmp_path / "a.gz"])

@@ -35,15 +35,12 @@ def test_an_archive_is_read_as_its_folder(form, folder, tmp_path):
     assert packed.notes == plain.notes == ("Skipped: 1 other file (*.log).",)
 
 
-def test_an_archive_that_is_cut_off_or_too_large_is_named(folder, tmp_path, monkeypatch):
+def test_an_archive_that_is_cut_off_is_named(folder, tmp_path):
     path = folder({"a.yaml": APP.ljust(600_000), "b.yaml": APP.ljust(600_000)})
     shutil.make_archive(tmp_path / "a", "tar", path)
     (tmp_path / "cut.tar").write_bytes((tmp_path / "a.tar").read_bytes()[:9000])
     with pytest.raises(InputError, match=r"cut\.tar: the archive cannot be read"):
         read_files([tmp_path / "cut.tar"])
-    monkeypatch.setattr("berth.tools.sources.archives._MAX_UNPACKED_MIB", 1)
-    with pytest.raises(InputError, match=r"a\.tar: unpacks to more than 1 MiB"):
-        read_files([tmp_path / "a.tar"])
 
 
 @pytest.mark.parametrize("name", ["pods/default.json", "kube-system/pods.json", "config/pod/default/a.json"])

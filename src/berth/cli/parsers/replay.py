@@ -6,6 +6,7 @@ from typing import Final
 
 from berth.cli.command_name import called
 from berth.cli.flag_parser import FlagParser
+from berth.cli.limit_flag import add_limit_flag
 from berth.cli.shared_flags import add_scheduler_options
 
 NOT_EQUAL: Final = 3  # exit code; 1 is for bad input, and 2 for bad flags
@@ -24,5 +25,6 @@ def replay_parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "-o", "--output", choices=("text", "json", "yaml"), default="text", help="output format; default: text"
     )
+    add_limit_flag(parser)
     add_scheduler_options(parser)
     return parser

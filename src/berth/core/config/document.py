@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
-from berth.api.documents import DocumentReader, TextError, line_of, text_of
+from berth.api.documents import DocumentReader, TextError, line_of, read_at_most, text_of
 from berth.core.config.field_errors import ConfigError, Fault, FaultKind, other
 
 _MOST_MIB: Final = 1  # the limit of a ConfigMap; a file with a hundred profiles has a tenth of it
@@ -16,10 +16,7 @@ _MOST_MIB: Final = 1  # the limit of a ConfigMap; a file with a hundred profiles
 def read_bytes(path: str | Path) -> bytes:
     """The content of a file or a pipe. Raises `OSError`, also if it is too large."""
     with Path(path).open("rb") as file:
-        data = file.read((_MOST_MIB << 20) + 1)
-    if len(data) > _MOST_MIB << 20:
-        raise OSError(0, f"it is larger than the limit of {_MOST_MIB} MiB")
-    return data
+        return read_at_most(file, _MOST_MIB)
 
 
 class Document:

@@ -95,7 +95,7 @@ class SimulatedCluster:
         self.written_pods = [obj for obj in snapshot.objects if obj["kind"] == "Pod" and not obj["metadata"].get("uid")]
         self._server = server = SimulatedApiServer(effective.row.minor, snapshot.now_s)
         self._controllers = SimulatedControllers(
-            server, jobs_end=timing.pods_end, groups_for_owners=effective.config.groups_for_owners
+            server, snapshot.limits, jobs_end=timing.pods_end, groups_for_owners=effective.config.groups_for_owners
         )
         self._lifecycle = PodLifecycle(server, self._controllers, timing)
         self.history = self._lifecycle.history

@@ -10,6 +10,7 @@ from berth.api.json_objects import JsonObject
 from berth.api.placeholders import PLACEHOLDER
 from berth.api.pod import Pod
 from berth.api.usage_history import SavedHistory
+from berth.simulated.worlds.input_limits import DEFAULT_LIMITS, InputLimits
 from berth.simulated.worlds.running_pods import RunningPod
 from berth.simulated.worlds.skipped import Skipped
 
@@ -84,6 +85,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         metrics: the measured usage of pods. Only explanations and dumps read it.
         virtual_pods: the reservations of a dumped scheduler. Simulations ignore them, as nothing would release them.
         leader: the name of the leader that supplied *config* for a live cluster, if any.
+        limits: on the pods that the workloads may create.
     """
 
     objects: Sequence[JsonObject] = ()
@@ -110,6 +112,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     metrics: PodMetrics = PodMetrics()
     virtual_pods: Sequence[Pod] = ()
     leader: str = ""
+    limits: InputLimits = DEFAULT_LIMITS
 
     @property
     def has_unread_devices(self) -> bool:

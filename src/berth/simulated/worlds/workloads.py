@@ -5,7 +5,6 @@ a missing owner would cause pods to be deleted, and a different template hash wo
 idle workload is replaced by a copy of itself, which also preserves the changes of mutating webhooks.
 """
 
-import math
 from datetime import datetime
 from typing import Final
 
@@ -23,12 +22,13 @@ from berth.simulated.controllers.disruption_budget import covers
 from berth.simulated.controllers.plan import Plan, Step
 from berth.simulated.controllers.pods import is_terminating
 from berth.simulated.controllers.state import ControllerCache, controller_of
+from berth.simulated.worlds.input_limits import InputLimits
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, SimulatedApiServer
 from berth.simulated.worlds.snapshot import title_of
+from berth.simulated.worlds.workload_sizes import pods_at_once
 
 SIMULATED_WORKLOADS: Final = ROLLED_OUT | {"Job"}
 _ONE_AT_A_TIME: Final = ("StatefulSet", "DaemonSet")  # their replacement waits until the old pod is gone
-_MAX_PODS: Final = 150_000  # the limit for which Kubernetes is designed
 _COPIED_METADATA: Final = ("name", "generateName", "namespace", "labels", "annotations", "ownerReferences")
 
 
@@ -49,11 +49,15 @@ class SimulatedControllers(Controllers):
 
     With *jobs_end*, existing Jobs are reconciled from the start, so that they create further pods as others finish.
     With *groups_for_owners*, Jobs and StatefulSets get the PodGroups that `berth operator` would create.
+    A workload that grows beyond the *limits*, as through ``--set``, is not simulated.
     """
 
-    def __init__(self, server: SimulatedApiServer, *, jobs_end: bool, groups_for_owners: bool) -> None:
+    def __init__(
+        self, server: SimulatedApiServer, limits: InputLimits, *, jobs_end: bool, groups_for_owners: bool
+    ) -> None:
         super().__init__()
         self._server = server
+        self._limits = limits
         self._jobs_end = jobs_end
         self._groups_for_owners = groups_for_owners
         self._loaded: dict[str, JsonObject] = {}  # by uid
@@ -81,7 +85,7 @@ class SimulatedControllers(Controllers):
         is_skipped = kind in ("CronJob", "Namespace") or (kind in SIMULATED_WORKLOADS and self._is_idle(kind, obj))
         if is_skipped:
             return Plan(kind, obj, self.state, now)
-        if kind in SIMULATED_WORKLOADS and (problem := _why_not_simulated(obj)):
+        if kind in SIMULATED_WORKLOADS and (problem := _why_not_simulated(obj, self._limits)):
             self._server.note(f"{title_of(obj)} is not simulated: {problem}.", obj)
             return Plan(kind, obj, self.state, now)
         loaded = self._loaded.get(obj["metadata"]["uid"])
@@ -202,13 +206,12 @@ class SimulatedControllers(Controllers):
                     return
 
 
-def _why_not_simulated(workload: JsonObject) -> str:
+def _why_not_simulated(workload: JsonObject, limits: InputLimits) -> str:
     """Return why the workload's controller would create pods forever or too many pods, or else an empty string."""
     spec = workload["spec"]
     if not covers(workload)({"metadata": section(spec["template"], "metadata")}):
         return "spec.selector does not match the labels of its template"
-    count = spec.get("replicas") or min(spec.get("parallelism", 0), spec.get("completions", math.inf))
-    return f"it wants {count} pods, and a cluster holds {_MAX_PODS} at most" if count > _MAX_PODS else ""
+    return limits.excess("pods", pods_at_once(workload))
 
 
 def _annotations(obj: JsonObject) -> JsonObject:

@@ -7,7 +7,7 @@ are JSON Lines.
 Read the modules in this order:
 
 1. `lines` defines the format, `encoding` serializes and redacts it, and `recording_files` does the file I/O.
-   `migrations` converts what earlier releases wrote.
+   `migrations` converts what earlier releases wrote. `input_budget` bounds these files, and those of other sources.
 2. `capture` and `dumps` produce the lines of the state. `hidden_names` anonymizes a dump, and introduces its helpers.
 3. `point_in_time` reconstructs the cluster's manifests at a given time.
 4. `replay` reruns each decision on the recorded state, and compares the results. `simulate_onward` simulates the

@@ -20,6 +20,7 @@ from berth.core.cluster.jobs.group_kinds import POD_GROUP, SUCCEEDED_POD
 from berth.core.cluster.reservations.virtual_pods import VirtualPod, from_recorded
 from berth.core.config.versions import DEFAULT, ROWS
 from berth.core.scheduling.exports_for_tools import AUDIT_NOMINATION, AUDIT_OUTDATED
+from berth.simulated.worlds.input_limits import NO_LIMITS, InputLimits
 from berth.simulated.worlds.snapshot import LAST_DECISIONS
 from berth.tools.records import lines
 from berth.tools.records.lines import DecisionLine, Header, Line
@@ -46,7 +47,7 @@ class Moment(msgspec.Struct, frozen=True):
     virtual_pods: Sequence[Pod] = ()
 
 
-def read_moment(path: Path, at: str = "", pod: str = "") -> Moment:
+def read_moment(path: Path, at: str = "", pod: str = "", limits: InputLimits = NO_LIMITS) -> Moment:
     """Return the cluster's state in the recording *path* at the time *at* (from ``--at``), by default at its end.
 
     If *pod* (``namespace/name``) is given, and the scheduler's last decision about it up to that time was a binding,
@@ -55,19 +56,19 @@ def read_moment(path: Path, at: str = "", pod: str = "") -> Moment:
     Raises:
         RecordingError: a file is invalid, or the recording does not cover the time.
     """
-    segments = segments_of(path)
+    segments = segments_of(path, limits)
     until_s = _parse_at(at, segments) if at else math.inf
     if pod:
         until_s = _placed_at_s(segments, pod, until_s)
     return _moment_at(segments, until_s)
 
 
-def moment_of(data: bytes, place: str) -> Moment:
+def moment_of(data: bytes, place: str, limits: InputLimits = NO_LIMITS) -> Moment:
     """Return the final cluster state in *data*, the content of a dump or recording file.
 
     *place* names the file in the message of a `RecordingError`.
     """
-    return _moment_at([RecordingFile(place, data)], math.inf)
+    return _moment_at([RecordingFile(place, data, limits)], math.inf)
 
 
 def time_text(time_s: float, form: str = "%H:%M:%S") -> str:

@@ -14,9 +14,11 @@ from typing import IO, Final, NamedTuple
 import msgspec
 import zstandard
 
+from berth.simulated.worlds.input_limits import NO_LIMITS, InputLimits
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.records.encoding import decode_line
-from berth.tools.records.lines import Header, Line, StateEnd
+from berth.tools.records.input_budget import InputBudget
+from berth.tools.records.lines import Header, Line, ManifestLine, StateEnd
 from berth.tools.records.migrations import migrated_line
 
 _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
@@ -24,7 +26,6 @@ _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%fZ.jsonl.zst"
 _ZSTD_START: Final = b"\x28\xb5\x2f\xfd"
 FIRST_BYTES: Final = (_ZSTD_START, b'{"v":')
 _FAST_LEVEL: Final = 1  # of zstd; the compression shares the CPU with scheduling
-_MAX_LINE_BYTES: Final = 128 << 20  # far above any API object; it stops a damaged file from filling the memory
 _READ_BYTES: Final = 1024  # few, because even these can unpack to 32 MiB
 
 
@@ -37,27 +38,35 @@ class IncompleteStateError(RecordingError):
 
 
 class RecordingFile(NamedTuple):
-    """One file of a recording, at the path *place*. If *data* is given, it is read instead of the file."""
+    """One file of a recording, at the path *place*. If *data* is given, it is read instead of the file.
+
+    The *limits* apply to each file alone, because a reader holds only one in memory. Only the objects of the initial
+    state count, so a recording of many events stays readable.
+    """
 
     place: str
     data: bytes | None = None
+    limits: InputLimits = NO_LIMITS
 
     def header(self) -> Header:
         return next(line for _, line in self.lines() if isinstance(line, Header))
 
     def lines(self) -> Iterator[tuple[int, Line]]:
-        """Yield each line's number and decoded value, starting with a `Header`. Raises `RecordingError`."""
+        """Yield each line's number and decoded value, starting with a `Header`. Raises `InputError`."""
+        budget = InputBudget(self.limits)
         number = 1
         header = None
         has_state = False
         try:
             with Path(self.place).open("rb") if self.data is None else io.BytesIO(self.data) as file:
-                for text in _whole_lines(file):
+                for text in _whole_lines(file, budget, self.place):
                     line = decode_line(migrated_line(text, header) if header else text)
                     if isinstance(line, Header) != (number == 1):
                         raise RecordingError(f'{self.place}:{number}: only the first line must have the key "v"')
                     if isinstance(line, Header):
                         header = line
+                    if not has_state or isinstance(line, ManifestLine):
+                        budget.spend("objects", 1, self.place)
                     has_state = has_state or isinstance(line, StateEnd)
                     yield number, line
                     number += 1
@@ -69,17 +78,17 @@ class RecordingFile(NamedTuple):
             raise IncompleteStateError(f"{self.place}:{number}: the file ends before the state of the cluster is whole")
 
 
-def _whole_lines(file: IO[bytes]) -> Iterator[bytes]:
+def _whole_lines(file: IO[bytes], budget: InputBudget, place: str) -> Iterator[bytes]:
     """Yield the complete lines of a file. The reader of the zstd library would lose the end of an unfinished file."""
     data = file.read(_READ_BYTES)
     line = bytearray()
     unpacker = zstandard.ZstdDecompressor().decompressobj(read_across_frames=True)
     is_packed = data.startswith(_ZSTD_START)
     while data:
-        for part in io.BytesIO(unpacker.decompress(data) if is_packed else data):
+        unpacked = unpacker.decompress(data) if is_packed else data
+        budget.spend("bytes", len(unpacked), place)
+        for part in io.BytesIO(unpacked):
             line += part
-            if len(line) > _MAX_LINE_BYTES:
-                raise msgspec.DecodeError(f"a line must be shorter than {_MAX_LINE_BYTES >> 20} MiB")
             if part.endswith(b"\n"):
                 yield bytes(line)
                 line.clear()
@@ -94,7 +103,7 @@ def is_recording(path: Path) -> bool:
         return file.read(_READ_BYTES).startswith(FIRST_BYTES)
 
 
-def segments_of(path: Path) -> list[RecordingFile]:
+def segments_of(path: Path, limits: InputLimits = NO_LIMITS) -> list[RecordingFile]:
     """Return the recording files in the folder *path*, oldest first, or *path* itself if it is not a folder.
 
     Raises `RecordingError` if the folder is unreadable or has no recording.
@@ -105,7 +114,7 @@ def segments_of(path: Path) -> list[RecordingFile]:
         raise RecordingError(f"{path}: {error.strerror}") from error
     if not files:
         raise RecordingError(f"{path}: the folder has no recording; only the leader writes one, with --record")
-    return [RecordingFile(str(file)) for file in files]
+    return [RecordingFile(str(file), limits=limits) for file in files]
 
 
 def _files(folder: Path) -> list[Path]:

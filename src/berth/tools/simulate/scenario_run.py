@@ -22,6 +22,7 @@ from berth.simulated.worlds.pod_lifecycle import PodChange
 from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
+from berth.simulated.worlds.workload_sizes import check_completions
 from berth.tools.explain.formatting import counted, listed
 from berth.tools.remedies.edits import with_cordon
 from berth.tools.simulate.delayed_arrivals import Arrival, split_arrivals
@@ -59,6 +60,8 @@ class ScenarioRun:
         self._scenario = scenario
         self._seed = seed
         self._edits = ScenarioEdits(scenario)
+        if scenario.timing.pods_end and scenario.until_s is None:
+            check_completions(snapshot, all_jobs_end=scenario.timing.job_takes_s is not None)
         minor = effective.row.minor
         snapshot, arrivals = split_arrivals(snapshot) if scenario.timing.is_annotated else (snapshot, [])
         self._arrivals = [Arrival(at_s, self._edits.of_arrivals(each, snapshot, minor)) for at_s, each in arrivals]

@@ -1,21 +1,24 @@
 """Reads the files of a folder or archive. Archives are extracted in memory, so path traversal is impossible."""
 
-import gzip
-import io
 import lzma
 import tarfile
 import zipfile
 import zlib
 from collections.abc import Iterator
 from pathlib import Path, PurePath
-from typing import IO, Final, NamedTuple
+from typing import IO, Final, Literal, NamedTuple
 
 from berth.simulated.worlds.snapshot import InputError
+from berth.tools.records.input_budget import InputBudget
+from berth.tools.sources.bounded_reader import GZIP_START, content_of
 
 _SUFFIXES: Final = (".yaml", ".yml", ".json")
-_GZIP: Final = b"\x1f\x8b"
 _ZIP: Final = b"PK\x03\x04"
-_MAX_UNPACKED_MIB: Final = 1024  # a small archive could otherwise fill the memory
+_TAR_MODES: Final[dict[bytes, Literal["r:gz", "r:bz2", "r:xz"]]] = {
+    GZIP_START: "r:gz",
+    b"BZh": "r:bz2",
+    b"\xfd7zXZ": "r:xz",
+}
 _CORRUPTION_ERRORS: Final = (OSError, EOFError, zlib.error, lzma.LZMAError, tarfile.TarError, zipfile.BadZipFile)
 _ZIP_ERRORS: Final = (RuntimeError, ValueError)  # encryption or unknown compression; corrupt name or offset
 
@@ -27,57 +30,72 @@ class Member(NamedTuple):
     data: bytes | None
 
 
-def files_in_folder(folder: Path) -> Iterator[Member]:
+class _Entry(NamedTuple):
+    """A file in an archive. *is_unpacked_anyway* if the archive cannot skip it, as in a compressed tar file."""
+
+    path: PurePath
+    size_bytes: int
+    content: IO[bytes]
+    is_unpacked_anyway: bool
+
+
+def files_in_folder(folder: Path, budget: InputBudget) -> Iterator[Member]:
     """Yield the files below *folder* in sorted order, without hidden ones. Raises `OSError` and `InputError`."""
     for path in sorted(folder.rglob("*")):
-        if path.is_file() and not _is_hidden(path.relative_to(folder)):
-            yield Member(path, unpacked(path.read_bytes(), str(path)) if _is_wanted(path) else None)
+        if not path.is_file() or _is_hidden(path.relative_to(folder)):
+            continue
+        if not _is_wanted(path):
+            yield Member(path, None)
+            continue
+        with path.open("rb") as file:
+            yield Member(path, content_of(file, path.stat().st_size, str(path), budget))
 
 
 def is_archive(file: IO[bytes]) -> bool:
     """Return True for a zip or tar file, also a compressed one. *file* must be at its start, and is left there."""
     try:
-        if not _starts_with(file, _ZIP):
-            _open_tar(file).close()
-    except _CORRUPTION_ERRORS:  # `unpacked` reports corrupt gzip data later
+        if _starts_with(file, _ZIP):
+            return True
+        with _open_tar(file) as tar:
+            return tar.next() is not None  # any file of zeros is an empty tar file
+    except _CORRUPTION_ERRORS:  # `content_of` reports corrupt gzip data later
         return False
-    else:
-        return True
     finally:
         file.seek(0)
 
 
-def files_in_archive(file: IO[bytes], name: str) -> list[Member]:
+def files_in_archive(file: IO[bytes], name: str, budget: InputBudget) -> list[Member]:
     """Return the files of an archive, sorted like those of a folder. Raises `InputError`."""
     members = []
-    remaining_bytes = _MAX_UNPACKED_MIB << 20
     try:
-        for inner, content in _entries(file):
-            if _is_hidden(inner):
-                continue
-            path = PurePath(name, *(part for part in inner.parts if part != "/"))
-            data = unpacked(content.read(remaining_bytes + 1), str(path)) if _is_wanted(path) else None
-            remaining_bytes -= len(data or b"")
-            if remaining_bytes < 0:
-                raise _too_large(name)
-            members.append(Member(path, data))
+        for entry in _entries(file):
+            budget.spend("objects", 1, name)
+            path = PurePath(name, *(part for part in entry.path.parts if part != "/"))
+            is_visible = not _is_hidden(entry.path)
+            data = None
+            if is_visible and _is_wanted(path):
+                data = content_of(entry.content, entry.size_bytes, str(path), budget)
+            elif entry.is_unpacked_anyway:
+                budget.spend("bytes", entry.size_bytes, str(path))
+            if is_visible:
+                members.append(Member(path, data))
     except (*_CORRUPTION_ERRORS, *_ZIP_ERRORS) as error:
         raise InputError(f"{name}: the archive cannot be read: {error}") from error
     return sorted(members, key=lambda each: each.path)
 
 
-def _entries(file: IO[bytes]) -> Iterator[tuple[PurePath, IO[bytes]]]:
+def _entries(file: IO[bytes]) -> Iterator[_Entry]:
     if _starts_with(file, _ZIP):
         with zipfile.ZipFile(file) as archive:
             for entry in archive.infolist():
                 if not entry.is_dir():
                     with archive.open(entry) as content:
-                        yield PurePath(entry.filename.replace("\\", "/")), content
+                        yield _Entry(PurePath(entry.filename.replace("\\", "/")), entry.file_size, content, False)
         return
     with _open_tar(file) as tar:
         for member in tar:
             if member.isfile() and (opened := tar.extractfile(member)):
-                yield PurePath(member.name), opened
+                yield _Entry(PurePath(member.name), member.size, opened, tar.fileobj is not file)
 
 
 def _starts_with(file: IO[bytes], start: bytes) -> bool:
@@ -87,25 +105,15 @@ def _starts_with(file: IO[bytes], start: bytes) -> bool:
 
 
 def _open_tar(file: IO[bytes]) -> tarfile.TarFile:
-    """Open a tar file. Gzip data is never tried as plain tar, because it can pass tar's checksum by chance."""
-    return tarfile.open(fileobj=file, mode="r:gz" if _starts_with(file, _GZIP) else "r")
+    """Open a tar file in the one format that its first bytes name.
 
-
-def unpacked(data: bytes, name: str) -> bytes:
-    """Decompress *data* if it is gzipped, and otherwise return it as it is. Raises `InputError`."""
-    if not data.startswith(_GZIP):
-        return data
-    try:
-        with gzip.open(io.BytesIO(data)) as file:
-            if file.seek((_MAX_UNPACKED_MIB << 20) + 1) > _MAX_UNPACKED_MIB << 20:  # measures without buffering
-                raise _too_large(name)
-        return gzip.decompress(data)
-    except _CORRUPTION_ERRORS as error:
-        raise InputError(f"{name}: damaged gzip data: {error}") from error
-
-
-def _too_large(name: str) -> InputError:
-    return InputError(f"{name}: unpacks to more than {_MAX_UNPACKED_MIB} MiB; if you trust it, unpack it first")
+    By itself, `tarfile` tries all formats. It then decodes a file of zeros as LZMA to its end, and gzip data can pass
+    the checksum of a plain tar file by chance.
+    """
+    for start, mode in _TAR_MODES.items():
+        if _starts_with(file, start):
+            return tarfile.open(fileobj=file, mode=mode)
+    return tarfile.open(fileobj=file, mode="r:")
 
 
 def _is_wanted(path: PurePath) -> bool:

@@ -1,6 +1,6 @@
 """Reads files, folders, archives and the standard input into snapshots, and merges snapshots."""
 
-import io
+import os
 import re
 import sys
 from collections.abc import Mapping, Sequence
@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from berth.api.documents import TextError, text_of
 from berth.api.json_objects import JsonObject, parse_time
+from berth.simulated.worlds.input_limits import DEFAULT_LIMITS, InputLimits
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import (
     DEFAULT_NOW_S,
@@ -22,10 +23,13 @@ from berth.simulated.worlds.snapshot import (
     title_of,
     with_placeholders_apart,
 )
+from berth.simulated.worlds.workload_sizes import check_pods
 from berth.tools.explain.formatting import counted, listed
-from berth.tools.records.point_in_time import moment_of, read_moment
+from berth.tools.records.input_budget import InputBudget
+from berth.tools.records.point_in_time import Moment, moment_of, read_moment
 from berth.tools.records.recording_files import FIRST_BYTES, is_recording
-from berth.tools.sources.archives import files_in_archive, files_in_folder, is_archive, unpacked
+from berth.tools.sources.archives import files_in_archive, files_in_folder, is_archive
+from berth.tools.sources.bounded_reader import buffered, content_of
 from berth.tools.sources.example import EXAMPLE, EXAMPLE_FOLDER
 from berth.tools.sources.folders import read_members
 from berth.tools.sources.job_table import on_common_timeline, table_snapshot
@@ -47,16 +51,19 @@ _PROMETHEUS: Final = re.compile(r'\s*[{\[].*?"(resultType"\s*:\s*"|metric"\s*:\s
 _PROMETHEUS_BYTES: Final = 200  # enough to recognize the response to a Prometheus query
 
 
-def read_files(names: Sequence[str | Path], namespace: str = "default", at: str = "") -> Snapshot:
+def read_files(
+    names: Sequence[str | Path], namespace: str = "default", at: str = "", limits: InputLimits = DEFAULT_LIMITS
+) -> Snapshot:
     """Read the paths in *names*, and merge them into one snapshot. Raises `InputError`.
 
     ``-`` is the standard input. *namespace* is the default for objects without one. *at* selects a time in a recording.
     """
-    return joined([read_source(str(name), namespace, at) for name in names])
+    budget = InputBudget(limits)
+    return joined([read_source(str(name), namespace, at, budget) for name in names], limits)
 
 
-def joined(sources: Sequence[Snapshot]) -> Snapshot:
-    """Merge several snapshots into one.
+def joined(sources: Sequence[Snapshot], limits: InputLimits = DEFAULT_LIMITS) -> Snapshot:
+    """Merge several snapshots into one. Raises `InputError` if their workloads want more pods than the *limits* allow.
 
     The Kubernetes version and the scheduler's configuration come from the first source that has a configuration, or
     else from the first that has a version.
@@ -89,7 +96,9 @@ def joined(sources: Sequence[Snapshot]) -> Snapshot:
         pasts=next((each.pasts for each in sources if each.pasts), None),
         placeholders=[obj for each in sources for obj in each.placeholders],
         metrics=_metrics_of(sources),
+        limits=limits,
     )
+    check_pods(merged)
     return with_user_priorities(merged)
 
 
@@ -123,30 +132,33 @@ def _metrics_of(sources: Sequence[Snapshot]) -> PodMetrics:
     return PodMetrics([], max((each.metrics.error for each in sources), default=""))
 
 
-def read_source(name: str, namespace: str, at: str, pod: str = "", columns: Mapping[str, str] = NO_TITLES) -> Snapshot:
+def read_source(
+    name: str, namespace: str, at: str, budget: InputBudget, pod: str = "", columns: Mapping[str, str] = NO_TITLES
+) -> Snapshot:
     """Read one manifest file, job table, folder, archive or recording. Pass the result to `joined` before using it.
 
     *name* is a path, or ``-`` for the standard input. *namespace* is the default for objects without one. For a
     recording at a path, *at* selects the time, and *pod* selects the moment when that pod was bound (see
     `read_moment`). For a table, *columns* has the titles that ``--column`` gives.
     """
-    reader = ManifestReader(namespace)
+    reader = ManifestReader(namespace, budget)
     origin = "standard input" if name == "-" else name
     path = Path(name)
     table = None
     try:
         if name == "-":
-            if (data := sys.stdin.buffer.read()).startswith(FIRST_BYTES):
-                return snapshot_of(moment_of(data, origin), origin)
-            table = _read_file(io.BytesIO(data), origin, reader, namespace, columns)
+            piped = buffered(sys.stdin.buffer, origin, budget)
+            if piped.getvalue().startswith(FIRST_BYTES):
+                return _recorded(moment_of(piped.getvalue(), origin, budget.limits), origin, budget)
+            table = _read_file(piped, origin, reader, budget, namespace, columns)
         elif is_recording(path):
-            return snapshot_of(read_moment(path, at, pod), name)
+            return _recorded(read_moment(path, at, pod, budget.limits), name, budget)
         elif path.is_dir():
-            read_members(files_in_folder(path), reader)
+            read_members(files_in_folder(path, budget), reader)
         else:
             with path.open("rb") as file:
-                seekable = file if file.seekable() else io.BytesIO(file.read())
-                table = _read_file(seekable, name, reader, namespace, columns)
+                seekable = file if path.is_file() else buffered(file, name, budget)
+                table = _read_file(seekable, name, reader, budget, namespace, columns)
     except OSError as error:
         raise InputError(f"{error.filename or origin}: {error.strerror}") from error
     if table is not None:
@@ -162,18 +174,28 @@ def read_source(name: str, namespace: str, at: str, pod: str = "", columns: Mapp
     )
 
 
+def _recorded(moment: Moment, place: str, budget: InputBudget) -> Snapshot:
+    budget.spend("objects", len(moment.manifests), place)
+    return snapshot_of(moment, place)
+
+
 def _read_file(
-    file: IO[bytes], name: str, reader: ManifestReader, namespace: str, columns: Mapping[str, str]
+    file: IO[bytes], name: str, reader: ManifestReader, budget: InputBudget, namespace: str, columns: Mapping[str, str]
 ) -> Snapshot | None:
     """Return a snapshot if the file is a table of jobs. Otherwise add its manifests to *reader*, and return None."""
     if name.lower().endswith(_SPREADSHEETS):
         raise InputError(f"{name}: want a table of jobs as CSV, got a workbook; save its sheet as CSV")
     if is_archive(file):
-        read_members(files_in_archive(file, name), reader)
+        read_members(files_in_archive(file, name, budget), reader)
         return None
-    data = unpacked(file.read(), name)
+    size_bytes = file.seek(0, os.SEEK_END)
+    file.seek(0)
+    data = content_of(file, size_bytes, name, budget)
+    is_csv = is_table(data, name)
+    if is_csv:
+        budget.spend("objects", data.count(b"\n"), name)
     try:
-        if is_table(data, name):
+        if is_csv:
             return table_snapshot(read_table(data, name, columns), name, namespace)
         _read_manifests(data, name, reader)
     except InputError:
@@ -182,6 +204,8 @@ def _read_file(
             raise
     else:
         return None
+    if not is_csv:
+        budget.spend("objects", data.count(b"\n"), name)
     return table_snapshot(read_sacct(data, name, columns), name, namespace)
 
 

@@ -19,6 +19,7 @@ from berth.simulated.apiserver.kinds.served_resources import ServedResource
 from berth.simulated.worlds.skipped import Reason, Skipped
 from berth.simulated.worlds.snapshot import InputError, title_of
 from berth.tools.explain.formatting import listed
+from berth.tools.records.input_budget import InputBudget
 from berth.tools.sources import known_kinds, legacy_dra_versions
 from berth.tools.sources.command_output import manifest_text
 from berth.tools.sources.known_kinds import BUILT_IN, NEEDED, WITH_PODS
@@ -74,13 +75,14 @@ class ManifestReader:
         lists: the number of lists of each kind, such as NodeList.
     """
 
-    def __init__(self, namespace: str) -> None:
+    def __init__(self, namespace: str, budget: InputBudget) -> None:
         self.objects: list[JsonObject] = []
         self.places: dict[str, str] = {}
         self.skipped: list[Skipped] = []
         self.count = 0
         self.lists = Counter[str]()
         self._namespace = namespace
+        self._budget = budget
         self._conversions: dict[str, None] = {}
         self._workloads: dict[str, JsonObject] = {}  # workloads without a UID, keyed by `title_of`
         self._repeated: dict[str, None] = {}
@@ -106,6 +108,7 @@ class ManifestReader:
         others: list[tuple[Any, str]] = []
         for line, document, lines in _documents(text):
             for found in self._flattened(document):
+                self._budget.spend("objects", 1, name)
                 obj = _with_kind(found, name)
                 place = f"{name}:{lines.get(id(found), line)}"
                 if _is_meant_as_object(obj, is_certain=skips_others):

@@ -1,0 +1,66 @@
+"""Counts the pods that manifests would create, and refuses too many before a simulation creates the first.
+
+The manifests are unvalidated. A count that is no integer is ignored here, because the simulated API server rejects it.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+from berth.api.json_objects import JsonObject
+from berth.simulated.worlds.input_limits import LimitName
+from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
+from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, time_annotations
+
+_WITH_REPLICAS: Final = frozenset(("apps/v1", kind) for kind in ("Deployment", "ReplicaSet", "StatefulSet"))
+_JOB: Final = "batch/v1", "Job"
+
+
+def check_pods(snapshot: Snapshot) -> None:
+    """Raise `InputError` if the new workloads that arrive at the same time want too many pods."""
+    by_arrival = Counter[str]()
+    for workload in _workloads(snapshot):
+        meta = workload["metadata"]
+        if not (meta.get("uid") or meta.get("ownerReferences")):
+            arrival = str(dict(time_annotations(workload)).get(ARRIVES_AFTER))
+            by_arrival[arrival] += pods_at_once(workload)
+            _check(snapshot, "pods", by_arrival[arrival], workload)
+
+
+def check_completions(snapshot: Snapshot, *, all_jobs_end: bool) -> None:
+    """Raise `InputError` if the Jobs would run too many pods. Only Jobs whose pods end get beyond their first pods."""
+    total = 0
+    for job in _workloads(snapshot):
+        if job["kind"] == "Job" and (all_jobs_end or RUNS_FOR in dict(time_annotations(job))):
+            total += max(0, _count(job["spec"], "completions", 0) - _count(job.get("status"), "succeeded", 0))
+            _check(snapshot, "completions", total, job)
+
+
+def pods_at_once(workload: JsonObject) -> int:
+    """Return the number of pods that a workload wants at its start. A DaemonSet counts as one."""
+    spec = workload["spec"]
+    if workload["kind"] != "Job":
+        return _count(spec, "replicas", 1)
+    parallelism = _count(spec, "parallelism", 1)
+    return min(parallelism, _count(spec, "completions", parallelism))
+
+
+def _workloads(snapshot: Snapshot) -> Iterator[JsonObject]:
+    """Yield the workloads of files that are not suspended. Of several with one name, the last updates the others."""
+    kinds = {*_WITH_REPLICAS, _JOB}
+    found = (obj for obj in snapshot.objects if (obj["apiVersion"], obj["kind"]) in kinds)
+    latest = {(title_of(obj), obj["metadata"].get("name") or id(obj)): obj for obj in found}
+    for (title, _), obj in latest.items():
+        if title in snapshot.places and isinstance(spec := obj.get("spec"), dict) and spec.get("suspend") is not True:
+            yield obj
+
+
+def _count(part: object, field: str, default: int) -> int:
+    value = part.get(field) if isinstance(part, dict) else None
+    return max(0, value) if isinstance(value, int) else default
+
+
+def _check(snapshot: Snapshot, name: LimitName, amount: int, workload: JsonObject) -> None:
+    if excess := snapshot.limits.excess(name, amount):
+        title = title_of(workload)
+        raise InputError(f"{snapshot.places[title]}: with {title}, {excess}")
