@@ -155,6 +155,14 @@ def test_completions_count_only_if_the_simulation_would_run_them_all(capsys):
     assert simulate(arguments) == 0
 
 
+def test_the_completions_of_a_failed_job_or_one_with_a_deadline_do_not_count():
+    failed = workload("Job", "failed", parallelism=1, completions=10**9)
+    failed["metadata"]["uid"] = "1"
+    failed["status"] = {"conditions": [{"type": "Failed", "status": "True"}]}
+    brief = workload("Job", "brief", parallelism=1, completions=10**9, activeDeadlineSeconds=60)
+    assert simulate(["example", written(failed, brief), "--job-takes=1h"]) == 0
+
+
 def test_the_flag_raises_a_limit(capsys):
     arguments = "example", written(workload("Job", "a", parallelism=1, completions=3)), "--job-takes=1s"
     assert "limit of 2 completions" in refusal(capsys, simulate, *arguments, "--input-limit=completions=2")

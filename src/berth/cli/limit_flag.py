@@ -34,4 +34,4 @@ def _limit(text: str) -> tuple[str, int]:
     with suppress(ValueError):
         if not quantity.endswith("m") and (amount := value(quantity)) > 0:  # "m" would mean thousandths
             return name, amount
-    raise ArgumentTypeError(f"want a positive quantity, such as {name}=2M or bytes=8Gi, got {quantity!r}")
+    raise ArgumentTypeError(f"want a positive number, with a suffix such as k, M or Gi, got {quantity!r}")

@@ -34,7 +34,7 @@ class InputLimits(NamedTuple):
         limit = getattr(self, name)
         if amount <= limit:
             return ""
-        shown = f"{limit / 2**20:.10g} MiB" if name == "bytes" else limit
+        shown = f"{limit / 2**20:.7g} MiB" if name == "bytes" else limit
         return f"the input exceeds the limit of {shown} {_SUBJECTS[name]}; to raise it, give {FLAG} {name}=QUANTITY"
 
 

@@ -31,7 +31,8 @@ def check_completions(snapshot: Snapshot, *, all_jobs_end: bool) -> None:
     """Raise `InputError` if the Jobs would run too many pods. Only Jobs whose pods end get beyond their first pods."""
     total = 0
     for job in _workloads(snapshot):
-        if job["kind"] == "Job" and (all_jobs_end or RUNS_FOR in dict(time_annotations(job))):
+        is_bounded = job["kind"] != "Job" or "activeDeadlineSeconds" in job["spec"] or _has_failed(job)
+        if not is_bounded and (all_jobs_end or RUNS_FOR in dict(time_annotations(job))):
             total += max(0, _count(job["spec"], "completions", 0) - _count(job.get("status"), "succeeded", 0))
             _check(snapshot, "completions", total, job)
 
@@ -53,6 +54,13 @@ def _workloads(snapshot: Snapshot) -> Iterator[JsonObject]:
     for (title, _), obj in latest.items():
         if title in snapshot.places and isinstance(spec := obj.get("spec"), dict) and spec.get("suspend") is not True:
             yield obj
+
+
+def _has_failed(job: JsonObject) -> bool:
+    match job.get("status"):
+        case {"conditions": [*conditions]} if job["metadata"].get("uid"):
+            return any(isinstance(each, dict) and each.get("type") == "Failed" for each in conditions)
+    return False
 
 
 def _count(part: object, field: str, default: int) -> int:

@@ -18,6 +18,7 @@ _TAR_MODES: Final[dict[bytes, Literal["r:gz", "r:bz2", "r:xz"]]] = {
     GZIP_START: "r:gz",
     b"BZh": "r:bz2",
     b"\xfd7zXZ": "r:xz",
+    b"\x5d\x00\x00": "r:xz",  # the older format .lzma
 }
 _CORRUPTION_ERRORS: Final = (OSError, EOFError, zlib.error, lzma.LZMAError, tarfile.TarError, zipfile.BadZipFile)
 _ZIP_ERRORS: Final = (RuntimeError, ValueError)  # encryption or unknown compression; corrupt name or offset

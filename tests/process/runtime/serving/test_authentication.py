@@ -189,7 +189,7 @@ async def test_the_cache_does_not_contain_the_token() -> None:
     api.knows_tokens(very_secret={"username": "prometheus"})
     who = authenticator(api)
     await who.authenticate(bearer("very_secret"), None)
-    assert not any(b"very_secret" in key for key in who._cache._known)
+    assert not any(b"very_secret" in key for key in who._cache._accepted)
 
 
 async def test_when_tokens_cannot_be_looked_up_they_are_refused() -> None:
