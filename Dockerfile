@@ -1,9 +1,13 @@
 # The scheduler's image. `make image` builds it with docker, podman or buildah.
-# Both bases have the same minor version of Python. PACKAGES has pip and a shell; BASE has neither.
-# Any BASE with glibc and Python 3.13 as /usr/bin/python3 will do. To renew a digest:
+# PACKAGES has Python, pip and a shell. BASE has none of them, and gets the Python of PACKAGES.
+# Any BASE with the glibc, libstdc++ and OpenSSL of the same Debian release will do. To renew a digest:
 #   docker buildx imagetools inspect NAME:TAG --format '{{.Manifest.Digest}}'
-ARG PACKAGES=python:3.13-slim-trixie@sha256:e48f59cdba69a3cbd9ed2cf0f348d90d45a8d350d98134cf1070bc106ee9ed90
-ARG BASE=gcr.io/distroless/python3-debian13:nonroot@sha256:72de1dda9d4c52c370e2ef2d93c28e3e1a8193c92058b7dfa42bace38a83d114
+ARG PACKAGES=python:3.14-slim-trixie@sha256:9aaa474097d094040649f2162a627c0049b408f52138d980916788d80f04802f
+ARG BASE=gcr.io/distroless/cc-debian13:nonroot@sha256:e792ab3d241a468a4fd7519ddbbebe66b49b5f365771716ea688ad40b6c6f1c2
+
+FROM ${PACKAGES} AS interpreter
+COPY hack/release/collect_python.py /
+RUN python3 /collect_python.py /python
 
 FROM ${PACKAGES} AS packages
 COPY requirements.lock /
@@ -24,6 +28,7 @@ COPY hack/release/commands/berth /files/usr/local/bin/kube-scheduler
 RUN chmod -R u=rwX,go=rX /files
 
 FROM ${BASE} AS scheduler
+COPY --from=interpreter /python /
 COPY --from=packages /packages /opt/berth/packages
 COPY --from=source /files /
 # scheduler-plugins' chart and OpenShift's secondary scheduler operator start this path. It is not in /files,

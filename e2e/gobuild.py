@@ -32,7 +32,7 @@ STAMP = "stamp.json"
 VERSION_PACKAGE = "k8s.io/component-base/version"
 MACHINES = {"x86_64": "amd64", "AMD64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 NO_GO = 3  # exit code: something has to be built and there is no Go
-TOOLCHAIN = "go1.27.3"  # for pins that need a newer Go than the machine has; Go fetches it as a module
+TOOLCHAIN = "go1.27.5"  # for pins that need a newer Go than the machine has; Go fetches it as a module
 
 
 class AssetsError(Exception):

@@ -16,11 +16,9 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).parent.parent
 DEBIAN = "debian"
-PIP_PACKAGES = "ca-certificates,python-is-python3,python3-pip"
-RUN_TIME_PACKAGES = (
-    "base-files,ca-certificates,libc6,libgcc-s1,libpython3.13-stdlib,libssl3t64,libstdc++6,netbase,python3.13-minimal,"
-    "tzdata,zlib1g"
-)
+_SUITE = "forky"  # the first release of Debian with Python 3.14
+PIP_PACKAGES = "ca-certificates,python3-pip,python3.14"
+RUN_TIME_PACKAGES = "base-files,ca-certificates,libc6,libgcc-s1,libssl3t64,libstdc++6,netbase,tzdata"
 
 
 class Engine(NamedTuple):
@@ -87,16 +85,17 @@ def debian_bases(engine: str, architecture: str) -> dict[str, str]:
     """
     trusted = "/etc/ssl/certs/ca-certificates.crt"
     like_distroless = (
-        'ln -s python3.13 "$1/usr/bin/python3"; rm -rf "$1/usr/share/man" "$1/usr/share/perl5"; '
+        'rm -rf "$1/usr/share/man" "$1/usr/share/perl5"; '
         f'cat "$1"/usr/share/ca-certificates/mozilla/*.crt > "$1{trusted}"'
     )
+    hooks = f"--customize-hook=upload {trusted} {trusted}", '--customize-hook=ln -sf python3.14 "$1/usr/bin/python3"'
     recipes = {
-        "PACKAGES": ("--variant=minbase", f"--include={PIP_PACKAGES}", f"--customize-hook=upload {trusted} {trusted}"),
+        "PACKAGES": ("--variant=minbase", f"--include={PIP_PACKAGES}", *hooks),
         "BASE": ("--variant=extract", f"--include={RUN_TIME_PACKAGES}", f"--extract-hook={like_distroless}"),
     }
     images = {}
     for name, recipe in recipes.items():
-        command = ["mmdebstrap", "--quiet", f"--architectures={architecture}", *recipe, "trixie"]
+        command = ["mmdebstrap", "--quiet", f"--architectures={architecture}", *recipe, _SUITE]
         digest = hashlib.sha256(shlex.join(command).encode()).hexdigest()[:12]
         images[name] = f"localhost/berth-{name.lower()}:{architecture}-{digest}"
         if not run(engine, "images", "--quiet", "--filter", f"reference={images[name]}"):
@@ -108,16 +107,18 @@ def debian_bases(engine: str, architecture: str) -> dict[str, str]:
 
 
 def build(
-    image: str, platform: str, base: str, archive: Path | None, more: Sequence[str] = (), source: Path = ROOT
+    image: str, platform: str, base: str, archive: Path | None, more: Sequence[str] = (), source: Path = ROOT, *, is_python_in_base: bool = False
 ) -> None:
     """Build *image* from the checkout *source*, and write it to *archive*, if that is given.
 
-    Empty strings stand for the defaults.
+    Empty strings stand for the defaults. With *is_python_in_base*, a base from Debian has Python.
     """
     engine = working_engine()
     arguments = {"VERSION": version()}
     if base == DEBIAN:
         arguments |= debian_bases(engine, platform.removeprefix("linux/") or run("dpkg", "--print-architecture"))
+        if is_python_in_base:
+            arguments["BASE"] = arguments["PACKAGES"]
     elif base:
         arguments["BASE"] = base
     command = [engine, *shlex.split(ENGINES[engine].build), f"--tag={image}", *more]

@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false, fetch-depth: 0} # the test of an upgrade builds an earlier commit
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
-        with: {python-version: "3.13"}
+        with: {python-version-file: .python-version}
       # The Go programs. Each has a stamp of its sources, so an older cache is safe: what has changed is built again.
       - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
@@ -35,6 +35,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false}
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
-        with: {python-version: "3.13"}
+        with: {python-version-file: .python-version}
       - run: python -m pip install . pytest
       - run: python -m pytest --noconftest --config-file=/dev/null --rootdir=. tests/cli/test_without_linux.py

@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false, fetch-depth: 0}
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
-        with: {python-version: "3.14\n3.13"} # the last is the default; `make newest` needs the first
+        with: {python-version-file: .python-version}
       - uses: docker/setup-qemu-action@1f40c72289eff860ee54a304f1438e3cff362e0a # v4.3.0
       - run: buildah --version # before the long checks, because `make publish` needs it
       # Each processor gets a build of its own, which Docker's default builder can do.
@@ -57,4 +57,4 @@ jobs:
     steps:
       - run: gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --pattern 'kube_berth-*' --dir dist
         env: {GH_TOKEN: "${{ github.token }}"}
-      - run: pipx run uv==0.13.15 publish --trusted-publishing always dist/*
+      - run: pipx run uv==0.14.1 publish --trusted-publishing always dist/*

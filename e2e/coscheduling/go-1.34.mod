@@ -1,6 +1,6 @@
 module coscheduling
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/k8stopologyawareschedwg/podfingerprint v0.2.2

@@ -1,7 +1,7 @@
 // The pins of Karpenter with its kwok provider. `make update-integrations` moves them.
 module karpenter
 
-go 1.26.12
+go 1.27.0
 
 tool sigs.k8s.io/karpenter/kwok
 

@@ -1,7 +1,7 @@
 // The pins of Kueue's manager. `make update-integrations` moves them.
 module kueue
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/kueue/cmd/kueue
 

@@ -4,7 +4,7 @@
 // Volcano requires some modules as v0.0.0, and its own replacements do not count here.
 module volcano
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/evanphx/json-patch/v5 v5.6.0 // indirect

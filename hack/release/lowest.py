@@ -36,7 +36,6 @@ for module in pkgutil.walk_packages(berth.__path__, "berth."):
 
 def main() -> None:
     python = ENVIRONMENT / "bin" / "python"
-    # Old versions have no wheels for a new Python. It gets the lowest ones that have.
     wheels = ["--only-binary=:all:", "--no-binary=kube-berth"]
     install = [UV, "pip", "install", f"--python={python}", "--resolution=lowest-direct", *wheels]
     pytest = [python, "-m", "pytest", "--quiet", "-m", "not (slow or real or browser or timed)"]

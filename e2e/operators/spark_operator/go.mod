@@ -2,7 +2,7 @@
 // `make update-integrations` moves them.
 module spark-operator
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/kubeflow/spark-operator/v2/cmd/operator
 

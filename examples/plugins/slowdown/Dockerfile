@@ -1,4 +1,4 @@
-ARG PACKAGES=python:3.13-slim-trixie
+ARG PACKAGES=python:3.14-slim-trixie
 ARG BERTH=berth:0.10.0
 
 # Berth's image has no pip. The model is trained here, because its file suits only the version that has written it.

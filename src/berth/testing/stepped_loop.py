@@ -56,7 +56,7 @@ class SteppedLoop(asyncio.SelectorEventLoop):
         """Run until all coroutines wait. The caller may be an async test with a loop of its own."""
         with ExitStack() as restore:
             if outer := asyncio._get_running_loop():  # noqa: SLF001 - asyncio exports it for event loops
-                # From Python 3.14 on, the current task belongs to the thread, and no other could start beside it.
+                # The current task belongs to the thread, and no other could start beside it.
                 if task := asyncio.current_task():
                     asyncio._leave_task(outer, task)  # noqa: SLF001 - the same
                     restore.callback(asyncio._enter_task, outer, task)  # noqa: SLF001 - the same

@@ -39,7 +39,7 @@ def test_every_minor_pins_its_own_patch_release(minor: str) -> None:
 
 @pytest.mark.parametrize(
     ("go", "minor", "toolchain"),
-    [("go1.26.8", "1.37", "local"), ("go1.26.8", "1.38", "go1.27.3"), ("go1.27.1", "1.38", "local")],
+    [("go1.26.8", "1.38", "go1.27.5"), ("go1.27.1", "1.38", "local")],
 )
 @pytest.mark.usefixtures("cache")
 def test_a_toolchain_is_named_only_if_the_pins_need_a_newer_go(tmp_path, monkeypatch, go, minor, toolchain) -> None:

@@ -14,7 +14,7 @@ from berth import __version__
 
 ROOT = Path(__file__).parents[3]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-PYTHONS = [f"3.{minor}" for minor in range(*map(int, re.findall(r"3\.(\d+)", PROJECT["requires-python"])))]
+PYTHON = (ROOT / ".python-version").read_text("utf-8").strip()
 
 
 def test_the_chart_has_the_version_of_berth() -> None:
@@ -27,23 +27,25 @@ def test_the_examples_build_on_the_image_of_this_version():
     assert set(re.findall(r"\bberth:(\S+)", text)) == {__version__}
 
 
-def test_the_package_and_the_makefile_name_the_same_pythons():
-    assert re.fullmatch(r">=3\.\d+,<3\.\d+", PROJECT["requires-python"])
-    assert re.findall(r"Python :: (3\.\d+)", " ".join(PROJECT["classifiers"])) == PYTHONS
-    assert f"\nPYTHONS := {' '.join(reversed(PYTHONS))}\n" in (ROOT / "Makefile").read_text("utf-8")
+def test_the_package_the_makefile_and_the_images_name_the_same_python():
+    assert re.fullmatch(rf">={PYTHON},<3\.\d+", PROJECT["requires-python"])
+    assert re.findall(r"Python :: (3\.\d+)", " ".join(PROJECT["classifiers"])) == [PYTHON]
+    assert f"\nPYTHON_VERSION := {PYTHON}\n" in (ROOT / "Makefile").read_text("utf-8")
+    for path in (ROOT / "Dockerfile", ROOT / "e2e/image.py", *(ROOT / "examples").rglob("Dockerfile")):
+        assert set(re.findall(r"python:?(3\.\d+)", path.read_text("utf-8"))) == {PYTHON}, path
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/start/quick.md", "docs/reference/versions.md"])
-def test_the_pages_name_the_pythons_of_the_package(page):
-    text = (ROOT / page).read_text("utf-8")
-    assert re.findall(r"Python (3\.\d+ \w+ [\w.]*\w)", text) == [f"{PYTHONS[0]} to {PYTHONS[-1]}"]
-    assert set(re.findall(r"python(3\.\d+)", text)) <= {PYTHONS[-1]}
+@pytest.mark.parametrize(
+    "page", ["README.md", "docs/start/quick.md", "docs/reference/versions.md", "docs/plugins/tutorial.md"]
+)
+def test_the_pages_name_the_python_of_the_package(page):
+    assert set(re.findall(r"[Pp]ython[ :]?(3\.\d+)", (ROOT / page).read_text("utf-8"))) == {PYTHON}
 
 
 CHOICES = {
-    "python3 if it suits": ({"python3": PYTHONS[0], f"python{PYTHONS[-1]}": PYTHONS[-1]}, "python3"),
-    "another if python3 is too new": ({"python3": "3.99", f"python{PYTHONS[0]}": PYTHONS[0]}, f"python{PYTHONS[0]}"),
-    "another if python3 is too old": ({"python3": "3.9", f"python{PYTHONS[-1]}": PYTHONS[-1]}, f"python{PYTHONS[-1]}"),
+    "python3 if it suits": ({"python3": PYTHON, f"python{PYTHON}": PYTHON}, "python3"),
+    "another if python3 is too new": ({"python3": "3.99", f"python{PYTHON}": PYTHON}, f"python{PYTHON}"),
+    "another if python3 is too old": ({"python3": "3.9", f"python{PYTHON}": PYTHON}, f"python{PYTHON}"),
 }
 
 

@@ -1,12 +1,11 @@
 """`implements`: whether a plugin is an instance of a protocol.
 
-Building a profile asks this hundreds of times. Python 3.11 collects the members of the protocol for each `isinstance`.
+Building a profile asks this hundreds of times. `isinstance` looks each member up statically, which is slow.
 """
 
 from collections.abc import Callable
 from functools import cache
-from inspect import get_annotations
-from typing import Final, TypeGuard, TypeVar, cast
+from typing import Final, TypeGuard, TypeVar, cast, get_protocol_members
 
 _P = TypeVar("_P")
 _MISSING: Final = object()
@@ -24,7 +23,6 @@ def implements(plugin: object, protocol: Callable[..., _P]) -> TypeGuard[_P]:
 @cache
 def _members(protocol: Callable[..., object]) -> tuple[list[str], list[str]]:
     """Return the names of a protocol's methods, and of its other attributes."""
-    annotated = (name for base in cast("type", protocol).__mro__ for name in get_annotations(base))
-    names = sorted(name for name in {*dir(protocol), *annotated} if not name.startswith("_"))
+    names = sorted(get_protocol_members(cast("type", protocol)))
     methods = [name for name in names if callable(getattr(protocol, name, None))]
     return methods, [name for name in names if name not in methods]

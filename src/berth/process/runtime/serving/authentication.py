@@ -257,7 +257,7 @@ def peer_of(tls: Any) -> Peer | None:
     if not certificate:
         return None
     subject = tuple((name, value) for names in certificate.get("subject", ()) for name, value in names)
-    # The public method of the same name (Python 3.13) gives bytes only, and no dates.
+    # The public method of the same name gives bytes only, and no dates.
     chain = tls._sslobj.get_verified_chain() or ()  # noqa: SLF001 - see above
     expires_s = min((ssl.cert_time_to_seconds(each.get_info()["notAfter"]) for each in chain), default=math.inf)
     return Peer(tuple(each.public_bytes(_DER) for each in chain), subject, expires_s)
