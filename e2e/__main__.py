@@ -1,7 +1,5 @@
 """Runs the scenarios on a cluster with real kubelets: ``make e2e``. Other arguments go to pytest."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A scene on a real control plane without nodes, in which an administrator runs the manual's commands."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

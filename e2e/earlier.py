@@ -1,7 +1,5 @@
 """The earlier release from which a scenario upgrades: its stored chart, and an image of its code."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

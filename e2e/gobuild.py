@@ -5,8 +5,6 @@ folder wait for each other, and a folder appears complete or not at all. The ``b
 what its product is.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import fcntl
@@ -253,7 +251,7 @@ def is_built(product: Product, go: str | None = None) -> bool:
     """True if the folder holds the product, complete and built by *go* (by any compiler if None)."""
     try:
         found = json.loads((product.folder / STAMP).read_text(encoding="utf-8"))
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return False
     want = product.stamp(go)
     same = isinstance(found, dict) and {key: found.get(key) for key in want} == want

@@ -3,8 +3,6 @@
 ``HELM`` names another one. Charts are rendered by it in tests and for ``deploy/``; the scheduler never needs it.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import platform

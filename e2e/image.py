@@ -1,7 +1,5 @@
 """Builds the container image with docker, podman or buildah: ``make image``. Needs no package but Python itself."""
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import re
@@ -107,7 +105,14 @@ def debian_bases(engine: str, architecture: str) -> dict[str, str]:
 
 
 def build(
-    image: str, platform: str, base: str, archive: Path | None, more: Sequence[str] = (), source: Path = ROOT, *, is_python_in_base: bool = False
+    image: str,
+    platform: str,
+    base: str,
+    archive: Path | None,
+    more: Sequence[str] = (),
+    source: Path = ROOT,
+    *,
+    is_python_in_base: bool = False,
 ) -> None:
     """Build *image* from the checkout *source*, and write it to *archive*, if that is given.
 

@@ -1,7 +1,5 @@
 """Extracts the shell commands from the manual's pages, for the tests that run them."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from pathlib import Path

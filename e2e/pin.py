@@ -5,8 +5,6 @@
 Both start from the control plane's pins, so their builds find most packages compiled. Needs Go and its module proxy.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Installs a released commit beside the checkout: ``make released``. Needs no package but Python itself."""
 
-from __future__ import annotations
-
 import argparse
 import fcntl
 import shlex

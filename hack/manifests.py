@@ -3,8 +3,6 @@
 Omits Helm's own labels, and the comments that name the chart's templates.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

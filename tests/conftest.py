@@ -5,8 +5,6 @@ If the binaries are not built, it is skipped. If ``CI`` is set, it fails instead
 The same holds for a test that needs Helm on a machine without it.
 """
 
-from __future__ import annotations
-
 import gc
 import logging
 import os

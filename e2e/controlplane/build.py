@@ -8,8 +8,6 @@ from here and never builds.
 Exit codes: 0 built or found, 1 the build failed, 2 bad input, 3 something has to be built and there is no Go.
 """
 
-from __future__ import annotations
-
 import argparse
 import dataclasses
 import os

@@ -10,8 +10,6 @@ moved:
 It needs Go and its module proxy. ``build.py`` only reads what this script wrote.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

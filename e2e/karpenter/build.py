@@ -1,7 +1,5 @@
 """The build of Karpenter with its kwok provider, for ``hack.suites.karpenter``. CI does not build it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from e2e.gobuild import ModuleProgram

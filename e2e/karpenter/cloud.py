@@ -1,7 +1,5 @@
 """A cloud for a `ControlPlane`: the real Karpenter makes nodes of 8 GPUs, and a thread plays their kubelets."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

@@ -4,8 +4,6 @@ It stands on the modules that its release was tested with, so it shares few comp
 CI does not build it.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from e2e.gobuild import ModuleProgram

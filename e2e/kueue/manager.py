@@ -4,8 +4,6 @@ Its definitions, webhooks and configuration are those of its release, without th
 fixed path.
 """
 
-from __future__ import annotations
-
 import base64
 import time
 from collections.abc import Iterator

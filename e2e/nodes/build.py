@@ -4,8 +4,6 @@ It has kubelet, kubeadm, containerd and all images that kubeadm starts, so a clu
 ``node.sh`` starts it in namespaces, and ``docker.sh`` turns it into a node image for kind.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Writes the images that kubeadm starts as archives for ``ctr images import``, under the names that it asks for."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -3,8 +3,6 @@
 They share one set of pins, and so most of their compiled packages. Only the Spark operator has pins of its own.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from e2e.gobuild import ModuleProgram

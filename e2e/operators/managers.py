@@ -5,8 +5,6 @@ The training operator's webhooks only validate, and are left out. So is the Spar
 cannot be restricted to loopback, and which its chart makes optional.
 """
 
-from __future__ import annotations
-
 import base64
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Installs Spark from the package pyspark into the user's cache, once. It needs Java 17 or newer on PATH."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Runs each scenario with each installation, and fails it on any warning that it does not expect."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

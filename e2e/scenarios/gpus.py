@@ -1,7 +1,5 @@
 """The files of the guide ``docs/start/gpus.md``, adapted to nodes whose GPUs are not real."""
 
-from __future__ import annotations
-
 import json
 import os
 

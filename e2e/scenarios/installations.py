@@ -1,7 +1,5 @@
 """The three ways to run Berth in a cluster. Each follows the steps of its page in ``docs/operate/``."""
 
-from __future__ import annotations
-
 import abc
 import os
 

@@ -1,7 +1,5 @@
 """Collects the errors and warnings that an operator would see: in Berth's logs, and in events about its pods."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -3,8 +3,6 @@
 It reaches the pods through ``kubectl port-forward``, so the cluster needs neither its image nor its operator.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

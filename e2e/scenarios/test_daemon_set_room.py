@@ -1,7 +1,5 @@
 """The manual's command enables DaemonSetRoom, and a DaemonSet's rollout then succeeds on a full node."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The command of the page "Stop Berth in an emergency" stops evictions, and its undo lets them resume."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """The guide ``docs/start/gpus.md`` on real nodes, with its files. The GPUs are not real, and the containers wait."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """A PodGroup of scheduling.x-k8s.io on real nodes, with the chart's CRD and operator."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """An operator follows the manual from page to page, and each command has the effect that its page promises."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The chart's dashboard and alerts work in a real Prometheus, right after the installation."""
 
-from __future__ import annotations
-
 import functools
 import json
 import re

@@ -1,7 +1,5 @@
 """A manifest that was written for a second kube-scheduler needs only Berth's image."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

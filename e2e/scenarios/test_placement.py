@@ -1,7 +1,5 @@
 """Berth places pods by their rules, and kubelets run them."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """The plugin of `berth plugin new` decides on real nodes, and changes without a restart."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

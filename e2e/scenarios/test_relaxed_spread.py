@@ -1,7 +1,5 @@
 """The manual's Deployment with `berth.dev/relax-spread-after` runs completely while one zone takes no pods."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The Job of the manual's page on `berth shadow` agrees with the real kube-scheduler."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The objects of one scenario, in a namespace of its own."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -9,8 +9,6 @@ The exit code is 0 if Berth passes every spec that kube-scheduler passes, and is
 every spec has to pass. Failures give 1, and bad input gives 2.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

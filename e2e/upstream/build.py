@@ -3,8 +3,6 @@
 It is the suite of the same version as the control plane's, unchanged. Called by the command of this folder.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from e2e import gobuild

@@ -8,8 +8,6 @@ The scheduler starts as under kubeadm. It is named ``default-scheduler``, and us
 permissions of the bootstrap policy.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import sys

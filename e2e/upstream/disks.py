@@ -4,8 +4,6 @@ It creates a local volume on a claim's selected node, and deletes it after the c
 binding.
 """
 
-from __future__ import annotations
-
 import threading
 from http import HTTPStatus
 from typing import Any, Self

@@ -3,8 +3,6 @@
 The API server gets the authority by ``--client-ca-file``.
 """
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 from datetime import UTC, datetime, timedelta

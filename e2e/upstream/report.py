@@ -1,7 +1,5 @@
 """Reads Ginkgo's JSON report, compares two schedulers, and writes tables, JSON and JUnit."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import xml.etree.ElementTree as ET
@@ -149,7 +147,7 @@ def table(runs: Sequence[Run]) -> str:
     sums = [word for run in runs for word in (f"{run.count(PASSED)} of {len(run.outcomes)}", f"{run.seconds:.0f}")]
     lines = [[*heads, "spec"], *([*row, spec] for row, spec in zip(rows, specs, strict=True)), [*sums, "passed"]]
     widths = [max(len(line[column]) for line in lines) for column in range(len(heads))]
-    return "\n".join("  ".join([*map(str.ljust, line[:-1], widths), line[-1]]) for line in lines)
+    return "\n".join("  ".join([*map(str.ljust, line[:-1], widths, strict=False), line[-1]]) for line in lines)
 
 
 def _cells(outcome: Outcome | None) -> tuple[str, str]:

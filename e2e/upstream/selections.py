@@ -1,7 +1,5 @@
 """Selects specs of the suite by regular expressions on their full names."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from testkit.live.pod_groups import BuiltInGroups

@@ -1,7 +1,5 @@
 """Runs ``e2e.test`` against a cluster, and returns the result of each spec."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The exit code is 1 after an unexpected failure or a traceback in Berth's logs, and 2 for invalid arguments.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Defines the builds of Volcano's programs and end-to-end suites. CI builds none of them."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

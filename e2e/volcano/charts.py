@@ -1,7 +1,5 @@
 """Renders the Helm charts of Volcano and Berth with the values that the suites need."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

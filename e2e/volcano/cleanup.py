@@ -1,7 +1,5 @@
 """Restores a cluster between specs. Specs that time out skip their own cleanup, and some others leak Queues."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 

@@ -1,7 +1,5 @@
 """Runs a control plane with Volcano's controller manager and webhooks, and with Berth or Volcano's scheduler."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable

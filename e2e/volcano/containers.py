@@ -1,7 +1,5 @@
 """Predicts how the containers of Volcano's specs exit, without running them."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from berth.api.json_objects import JsonObject

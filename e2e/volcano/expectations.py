@@ -1,7 +1,5 @@
 """Lists every spec that is skipped or that Berth is expected to fail. All other specs have to pass."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Volcano's scheduler and webhooks do not run. The manager listens on no port.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Simulates the nodes that Volcano's suites expect, with kubelets that report exit codes."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

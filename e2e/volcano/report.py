@@ -1,7 +1,5 @@
 """Summarizes a run, and finds the problems that fail it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path

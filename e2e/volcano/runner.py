@@ -1,7 +1,5 @@
 """Distributes specs over several clusters. The specs mostly wait, but each needs a whole cluster."""
 
-from __future__ import annotations
-
 import dataclasses
 import queue
 import threading

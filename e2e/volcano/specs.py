@@ -1,7 +1,5 @@
 """Parses specs and their results from Ginkgo's JSON reports."""
 
-from __future__ import annotations
-
 import json
 from pathlib import PurePosixPath
 

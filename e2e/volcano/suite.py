@@ -1,7 +1,5 @@
 """Runs a suite's test binary, once for each spec, so that each spec has its own timeout."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import tempfile

@@ -8,8 +8,6 @@ process. Volcano's scheduler is built on first use. A measurement that fails lea
 exit code is 1.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import compileall

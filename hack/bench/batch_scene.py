@@ -4,8 +4,6 @@ The API server stores the first object of each kind. The others are copies of wh
 etcd, which is several times as fast as a request for each.
 """
 
-from __future__ import annotations
-
 import base64
 import time
 import uuid

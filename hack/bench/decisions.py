@@ -7,8 +7,6 @@ report has the lowest decile of the CPU time. It also has two ratios: to a plain
 same kind in the emptiest cluster.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import time

@@ -5,8 +5,6 @@ write to a pod, which is a binding or an eviction. It is read at the last pod, a
 scheduler may write its events after its bindings. Watches on the API server tell both moments.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

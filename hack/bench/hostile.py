@@ -12,15 +12,13 @@ The last columns show the effects that remain after the deletion: the additional
 memory (with `--memory`, which takes long).
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import time
 import tracemalloc
 from collections.abc import Callable, Iterator, Sequence
 from itertools import count
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -50,7 +48,6 @@ _decode = msgspec.json.Decoder(Pod).decode
 _encode = msgspec.json.encode
 
 Json = dict[str, Any]
-T = TypeVar("T")
 
 
 def filled(size: int, make: Callable[[int], Any]) -> list[Any]:
@@ -290,7 +287,7 @@ class InMemoryScheduler:
                     self.send(Answered(write_id))
                     self.update(pod)
 
-    def _timed(self, call: Callable[..., T], *arguments: Any) -> T:
+    def _timed[T](self, call: Callable[..., T], *arguments: Any) -> T:
         start = time.process_time_ns()
         result = call(*arguments)
         self.longest_ns = max(self.longest_ns, time.process_time_ns() - start)

@@ -7,8 +7,6 @@ servers. ``--command`` measures another scheduler in Berth's place. It may conta
 ``{assets}``: the configuration file, a free port, and the folder of the binaries.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import dataclasses

@@ -5,8 +5,6 @@ A file has counts, and a template for each kind of object. Templates may use ``$
 pods have.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from enum import Enum

@@ -3,8 +3,6 @@
 ``make docs`` runs it: ``python -m hack.pages.check build/site``.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from html.parser import HTMLParser

@@ -1,7 +1,5 @@
 """Changes pages while the site is built; `mkdocs.yml` names this file."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

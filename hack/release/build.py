@@ -1,7 +1,5 @@
 """Builds all files of a release into ``dist``: ``make release``. Fails if the package or the image does not work."""
 
-from __future__ import annotations
-
 import argparse
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Checks that this commit can be released: ``make release-check``. Prints all checks, also those that it skips."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -5,8 +5,6 @@ of them claims a device that a CEL expression selects. The API server is Berth's
 of all modules that this needs. After that, imports all other modules, and runs the demo.
 """
 
-from __future__ import annotations
-
 import importlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Runs tests with the lowest versions that pyproject.toml allows: ``make lowest``. Arguments replace the tests."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -3,8 +3,6 @@
 The changelog keeps no history. Of the previous release, only the upgrade steps stay.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Starts API servers for the suites. The real one has accounts for two replicas."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager

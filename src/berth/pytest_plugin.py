@@ -13,7 +13,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.fixture
-def world(request: pytest.FixtureRequest) -> "World":
+def world(request: pytest.FixtureRequest) -> World:
     """A `berth.testing.World` with the objects of all marks `world`. For an option, the closest mark counts."""
     from berth.testing import a_world  # noqa: PLC0415 - see the module's docstring
 

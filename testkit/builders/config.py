@@ -1,7 +1,5 @@
 """Builders of minimal configuration documents and decoded configurations."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from typing import Any

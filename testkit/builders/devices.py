@@ -1,7 +1,5 @@
 """Builders of ResourceClaims, ResourceSlices, DeviceClasses, and pods that use them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Builders of objects, events and clocks for the tests of the client."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Callable

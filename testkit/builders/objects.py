@@ -1,9 +1,7 @@
 """Builders of clusters and plugin handles. Pods and nodes come from `berth.testing`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from testkit.builders.config import forced_gates, row_of
@@ -19,8 +17,6 @@ from berth.core.cluster.stores import kinds
 from berth.core.cluster.stores.objects import Kind
 from berth.core.framework.handle import ClaimWriter, Handle, ObjectWriter, PodBinder
 from berth.core.scheduling.profiles import Subscriptions
-
-P = TypeVar("P")
 
 ALL_KINDS: tuple[Kind[Any], ...] = tuple(each for each in vars(kinds).values() if isinstance(each, Kind))
 
@@ -61,7 +57,7 @@ def a_handle(
     )
 
 
-def started(factory: Callable[..., P], *arguments: Any) -> P:
+def started[P](factory: Callable[..., P], *arguments: Any) -> P:
     """A plugin that follows its cluster, for use without a scheduler. The last argument is the handle."""
     plugin = factory(*arguments)
     Subscriptions(arguments[-1].cluster).update([plugin])

@@ -1,7 +1,5 @@
 """Builders for the queue's tests: pods, scripted plugins, and a queue with a manual clock."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from collections.abc import Set as AbstractSet

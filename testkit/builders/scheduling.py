@@ -1,7 +1,5 @@
 """Builders of node searches over small clusters, with scripted plugins."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Pods with spread constraints, as the tests of PodTopologySpread write them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Builders of claims, volumes, storage classes, CSI objects, and pods that use them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

@@ -1,11 +1,9 @@
 """Drives the plugin DynamicResources for one pod, with an in-memory writer and scripted waits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from testkit.builders.devices import a_device_class, a_pod_with, a_slice
@@ -27,7 +25,6 @@ from berth.core.plugins.dynamic_resources.plugin import DynamicResources
 from berth.testing.builders import a_node
 
 Event = Callable[["DevicePluginDriver"], None]
-T = TypeVar("T")
 NOW_S = 1_782_864_000.0  # 2026-07-01T00:00:00Z
 NOW = "2026-07-01T00:00:00Z"
 
@@ -134,7 +131,7 @@ class DevicePluginDriver:
         assert pod.uid == self.pod.uid
         self.counted.append((device.device, status))
 
-    def _write(self, operation: str, thing: T) -> T:
+    def _write[T](self, operation: str, thing: T) -> T:
         if self.refuses in (
             operation,
             f"{operation} of {thing.metadata.name}" if isinstance(thing, ResourceClaim) else "",

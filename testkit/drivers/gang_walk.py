@@ -1,7 +1,5 @@
 """Random gangs on a few small nodes, and an exhaustive search that tells if a gang fits."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Collection, Sequence

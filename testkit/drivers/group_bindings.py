@@ -1,7 +1,5 @@
 """A core with pod groups, whose bindings the test answers one by one. The watch shows each write at once."""
 
-from __future__ import annotations
-
 from typing import Any, Self
 
 import msgspec

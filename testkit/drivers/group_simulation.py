@@ -1,7 +1,5 @@
 """Runs the core with both forms of pod groups in virtual time. Tests see JSON objects and events, as users do."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

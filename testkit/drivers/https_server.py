@@ -1,7 +1,5 @@
 """A running HTTPS server with a certificate of `AUTHORITY`, on loopback, whose API server is a double."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import AsyncIterator, Mapping

@@ -1,7 +1,5 @@
 """Random changes of pods, nodes, volumes and devices, for a scheduler without PreBind."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Teams with quotas on the whole core. Victims stay terminating until the test ends them."""
 
-from __future__ import annotations
-
 from typing import Any, Self
 
 from testkit.drivers.group_simulation import GroupSimulation

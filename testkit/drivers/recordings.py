@@ -1,7 +1,5 @@
 """Records schedulers in memory, and replays them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

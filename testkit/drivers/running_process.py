@@ -1,7 +1,5 @@
 """A whole `Process` with an API server in memory."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A `CoreDriver` that stores pods and nodes as typed objects, with the steps and checks that tests share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from testkit.builders.objects import a_cluster
 from testkit.drivers.scheduler_core import DEFAULT, DrivenCluster, parts_with
@@ -27,8 +27,6 @@ from berth.process.runtime.api_writes import ApiWrites
 from berth.process.runtime.interrupted_bindings import InterruptedBindings
 from berth.process.runtime.scheduler_loop import SchedulerLoop
 from berth.testing.builders import a_node
-
-T = TypeVar("T")
 
 
 class BindingCyclePlugin:
@@ -218,7 +216,7 @@ class SchedulerInLoop(DrivenCluster):
         self.attempt(*new)
         await self.finish()
 
-    async def in_core(self, coroutine: Coroutine[Any, Any, T]) -> T | None:
+    async def in_core[T](self, coroutine: Coroutine[Any, Any, T]) -> T | None:
         """Run a coroutine as a plugin's would run."""
         task = self.parts.tasks.start(coroutine)
         self.tick()

@@ -1,7 +1,5 @@
 """Runs the extension points of one plugin, and returns the results as plain values."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

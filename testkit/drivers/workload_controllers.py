@@ -1,7 +1,5 @@
 """A cluster in memory with running controllers, in virtual time. It has no API server, scheduler or kubelet."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from itertools import count
 

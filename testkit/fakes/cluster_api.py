@@ -1,7 +1,5 @@
 """An API server in memory, in virtual time: pods and nodes that are listed and watched, bindings, events and leases."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import json

@@ -4,8 +4,6 @@ Each method and path has a queue of responses, whose last one repeats. A respons
 chunks, a dropped connection, or a hang. Probes of the connection are answered, and not recorded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

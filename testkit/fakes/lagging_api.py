@@ -1,7 +1,5 @@
 """A minimal API server for pods and nodes. The test decides when its watch events arrive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

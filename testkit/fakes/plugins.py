@@ -1,7 +1,5 @@
 """Scripted plugins, one class per extension point, and profiles made of them."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Hashable, Mapping
 from dataclasses import dataclass, field

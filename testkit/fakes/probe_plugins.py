@@ -1,7 +1,5 @@
 """Plugins with unusual dependencies, which expose wrongly cached results."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Final
 

@@ -34,7 +34,7 @@ class FakeProxy:
         return f"{self._scheme}://{prefix}127.0.0.1:{self._port}"
 
     @contextlib.asynccontextmanager
-    async def running(self, tls: ssl.SSLContext | None = None) -> AsyncIterator["FakeProxy"]:
+    async def running(self, tls: ssl.SSLContext | None = None) -> AsyncIterator[FakeProxy]:
         """Run the proxy for the duration of a block. *tls* is used only for the scheme https."""
         server = await asyncio.start_server(self._accept, "127.0.0.1", 0, ssl=tls if self._scheme == "https" else None)
         self._port = server.sockets[0].getsockname()[1]

@@ -1,7 +1,5 @@
 """Fakes for the HTTPS server's tests: an API server that answers reviews, and a manual clock."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable

@@ -1,7 +1,5 @@
 """An API in memory for tests in virtual time: each request is answered by a function, after a while."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Callable

@@ -3,17 +3,13 @@
 Sleeps and timeouts of any length cost nothing and end in exactly the right order. There must be no real I/O.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import selectors
 from collections.abc import Callable, Coroutine
-from typing import Any, ParamSpec
+from typing import Any
 
 from berth.kube.clock import Clock
-
-P = ParamSpec("P")
 
 EPOCH_NS = 1_700_000_000_000_000_000
 
@@ -48,7 +44,7 @@ def run_in_virtual_time(main: Coroutine[Any, Any, None]) -> None:
         runner.run(main)
 
 
-def in_virtual_time(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
+def in_virtual_time[**P](test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
     """Make an async test a plain one that runs on a loop of its own, in virtual time."""
 
     @functools.wraps(test)

@@ -1,7 +1,5 @@
 """A few pods and nodes that conflict in every respect that plugins check."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Random pods with all kinds of constraints, and the objects that they depend on."""
 
-from __future__ import annotations
-
 import random
 from typing import Any, Final
 

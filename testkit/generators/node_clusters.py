@@ -4,8 +4,6 @@ Nodes and pods come from pools with a fixed seed. Hypothesis picks from them, so
 objects that matter.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 There are few names, so that objects often interact. One seed reproduces a case.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

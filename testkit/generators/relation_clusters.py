@@ -3,8 +3,6 @@
 As in `testkit.generators.node_clusters`, nodes and pods come from pools that are made once.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager

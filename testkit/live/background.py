@@ -1,7 +1,5 @@
 """Work beside a scenario: a watch of the API server, and delayed calls. Both raise their faults when they end."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket
@@ -79,7 +77,7 @@ class Watch:
     def _next_change(self) -> JsonObject | None:
         try:
             line = self._changes.readline()
-        except (OSError, ValueError, http.client.HTTPException):
+        except OSError, ValueError, http.client.HTTPException:
             if self._is_ending:
                 return None
             raise

@@ -3,8 +3,6 @@
 A scene gets a `Table` without nodes, on which the schedulers have just started, and returns an `Outcome`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import time

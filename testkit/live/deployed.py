@@ -4,8 +4,6 @@ The scheduler runs outside the cluster, with the account's token, the container'
 configuration. Only the API server's address and the serving address are added.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import subprocess

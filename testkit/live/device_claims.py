@@ -1,7 +1,5 @@
 """DeviceClasses, ResourceSlices and ResourceClaims as JSON, for clusters without drivers."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

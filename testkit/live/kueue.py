@@ -1,7 +1,5 @@
 """Kueue's objects as JSON: those that users write, and the Workloads and pods as its manager leaves them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

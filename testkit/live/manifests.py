@@ -1,7 +1,5 @@
 """Minimal nodes and pods as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Selectors, taints and quantities on plain JSON, independent of the scheduler's code."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from decimal import Decimal
 from typing import Any

@@ -1,7 +1,5 @@
 """Admission webhooks that change new pods."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable, Iterator

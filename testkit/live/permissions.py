@@ -1,7 +1,5 @@
 """The RBAC permissions of the deployed scheduler, and scenarios that use each."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Pod groups as JSON in all forms, and the flags that turn the built-in API on."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from typing import Any, Self

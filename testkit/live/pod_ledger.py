@@ -1,7 +1,5 @@
 """What became of each pod, judged only by the order of the API server's events. Times are noted, and decide nothing."""
 
-from __future__ import annotations
-
 import enum
 from collections import Counter
 

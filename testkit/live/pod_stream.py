@@ -1,7 +1,5 @@
 """Varied pods, nodes on which they fit, and a thread that creates the pods in the background."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time
@@ -75,7 +73,7 @@ class Creation(threading.Thread):
             if refused.reason != "AlreadyExists":  # the answer to an earlier try was lost
                 return False
             self.created.append(self._api.get(object_path(pod)))
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return False
         return True
 

@@ -1,7 +1,5 @@
 """Helpers for preemption: priority classes, pods that stay terminating, and a controller that replaces victims."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 from http.client import HTTPException

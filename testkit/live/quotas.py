@@ -1,7 +1,5 @@
 """ElasticQuotas as JSON, the pods and nodes of teams, and the profile that turns quotas on."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

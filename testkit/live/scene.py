@@ -4,14 +4,12 @@ All results are read from the API server. Waits poll until a deadline. If a sche
 once with its log.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from decimal import Decimal
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from testkit.live.matching import quantity
 from testkit.servers.client import NODES, PODS
@@ -20,8 +18,6 @@ from testkit.servers.history import node_histories
 from testkit.servers.scheduler import DEADLINE_S, SchedulerError, SchedulerProcess
 
 from berth.api.json_objects import JsonObject
-
-T = TypeVar("T")
 
 EVENTS = "/apis/events.k8s.io/v1/namespaces/default/events"
 POLL_S = 0.05
@@ -73,7 +69,7 @@ class Scene:
         for scheduler in self.schedulers:
             scheduler.kill()
 
-    def until(self, what: str, probe: Callable[[], T | None], deadline_s: float = DEADLINE_S) -> T:
+    def until[T](self, what: str, probe: Callable[[], T | None], deadline_s: float = DEADLINE_S) -> T:
         """Poll *probe*, and return its first true result.
 
         Raises:

@@ -4,8 +4,6 @@ Watches of different kinds have no common order, and each one reopens every half
 therefore see a pod before a node that was created earlier. This scene waits for the nodes, so that tests need not.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

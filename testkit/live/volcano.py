@@ -1,7 +1,5 @@
 """The objects that users give to Volcano's controllers, as JSON, with the defaults that its webhooks would add."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

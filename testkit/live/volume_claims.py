@@ -4,8 +4,6 @@ It binds a claim to the volume whose `claimRef` names it. It provisions volumes 
 claims, the delay starts when a node is selected.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -6,8 +6,6 @@ existing volumes until more are created. One pod has both kinds. Other claims ha
 `test_volumes` checks the order of writes in a few rounds.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable
 from dataclasses import dataclass

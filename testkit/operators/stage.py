@@ -60,7 +60,7 @@ def gpus_of(pod: JsonObject) -> int:
 class OperatorJob(ABC):
     """A job of an operator, as its user sees and changes it."""
 
-    def __init__(self, stage: "OperatorStage", order: Order) -> None:
+    def __init__(self, stage: OperatorStage, order: Order) -> None:
         self.stage = stage
         self.order = order
 

@@ -8,8 +8,6 @@ It needs the modules in `PACKAGES` of each served version in the Go module cache
 and merge keys. `berth.simulated.apiserver.kinds.fields` describes the format.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

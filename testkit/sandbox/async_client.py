@@ -1,7 +1,5 @@
 """An asynchronous client, and small objects, for tests of the embedded API server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Runs Kubernetes' own components and hollow kubelets on an API server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Coroutine

@@ -1,7 +1,5 @@
 """Runs kubectl from asynchronous tests."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Requests that kube-apiserver and the embedded server have to answer alike; each scenario cleans up after itself."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from testkit.live.manifests import REQUIRED

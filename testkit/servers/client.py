@@ -3,8 +3,6 @@
 It shares no code with the client under test. It supports HTTPS and HTTP, for kube-apiserver and the embedded server.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

@@ -1,10 +1,8 @@
 """One interface for the embedded and the real API server, so that a test can run on both."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
-from typing import Protocol, Self, TypeVar
+from typing import Protocol, Self
 
 from testkit.servers import history
 from testkit.servers.client import ApiClient
@@ -14,8 +12,6 @@ from testkit.servers.loop_thread import LoopThread
 
 from berth.simulated.sandbox.api_server import EmbeddedApiServer, ServerOptions
 from berth.simulated.sandbox.kubeconfig import write_kubeconfig
-
-T = TypeVar("T")
 
 REPLICAS = ("replica-a", "replica-b")  # accounts of the real cluster with every right
 
@@ -83,7 +79,7 @@ class EmbeddedCluster:
         changes = self._thread.call(self._on_loop(lambda: found.changes_from(found.position_after(since))))
         return [Written(change.version, change.entry.obj) for change in changes if change.kind != "DELETED"]
 
-    async def _on_loop(self, call: Callable[[], T]) -> T:
+    async def _on_loop[T](self, call: Callable[[], T]) -> T:
         return call()
 
 

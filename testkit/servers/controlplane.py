@@ -6,8 +6,6 @@ everything, and RBAC governs the others. There is no kubelet. Controllers run on
 For speed, etcd does not sync to disk.
 """
 
-from __future__ import annotations
-
 import base64
 import itertools
 import json

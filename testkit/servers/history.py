@@ -4,8 +4,6 @@ Only the history shows the order of writes, and that a pod was never on two node
 restart, so etcd is read directly. Objects have to be stored as JSON (`STORED_AS_JSON`).
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

@@ -1,7 +1,5 @@
 """`HttpAccess`: lets a hollow kubelet work for any API server, embedded or real."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from typing import Final
 from urllib.parse import quote
@@ -50,7 +48,7 @@ class HttpAccess:
             )
         return answer
 
-    async def watch_pods(self) -> AsyncGenerator[tuple[str, JsonObject], None]:
+    async def watch_pods(self) -> AsyncGenerator[tuple[str, JsonObject]]:
         """Yield all bound pods, and then their changes.
 
         Raises:

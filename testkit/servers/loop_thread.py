@@ -1,15 +1,10 @@
 """An event loop on its own thread, for servers that run beside a synchronous test."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Coroutine
-from typing import TypeVar
 
 from berth.process.runtime.asyncio_tasks import end
-
-T = TypeVar("T")
 
 _CALL_S = 60.0
 
@@ -22,7 +17,7 @@ class LoopThread:
     def start(self) -> None:
         self._thread.start()
 
-    def call(self, work: Coroutine[None, None, T]) -> T:
+    def call[T](self, work: Coroutine[None, None, T]) -> T:
         """Do *work* on the loop and wait for its result."""
         return asyncio.run_coroutine_threadsafe(work, self.loop).result(_CALL_S)
 

@@ -1,7 +1,5 @@
 """A control plane as kubeadm makes it: each API server uses only the member of etcd on its own machine."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import ExitStack
@@ -66,7 +64,7 @@ class RedundantPlane(ControlPlane):
         while time.monotonic() < until_s:
             try:
                 client.request("GET", "/readyz")
-            except (OSError, HTTPException, ApiError):
+            except OSError, HTTPException, ApiError:
                 return
             time.sleep(POLL_S)
         raise ControlPlaneError(f"the API server is still ready {self.deadline_s:g} s after the end of its etcd")

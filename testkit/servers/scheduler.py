@@ -1,7 +1,5 @@
 """Runs `berth` as a child process, with its output in a file. Errors include the end of that log."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

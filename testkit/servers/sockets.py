@@ -4,8 +4,6 @@ asyncio closes TLS connections late, and aiohttp forgets abandoned ones. Trackin
 until all are closed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

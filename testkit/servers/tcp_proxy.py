@@ -1,7 +1,5 @@
 """A proxy that passes bytes on, as a load balancer before an API server does. It can cut or freeze connections."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -1,7 +1,5 @@
 """A proxy that ends TLS, as an ingress does. So it decides the version of HTTP, and can cut single streams."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

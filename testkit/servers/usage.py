@@ -1,7 +1,5 @@
 """The CPU time and memory of a process and its descendants, from ``/proc`` (Linux only)."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """An admission webhook that delays requests for some pods until a test releases them."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -179,7 +179,10 @@ FAULTS: Final = (
     PlantedBug("a gang in parts loses its room", _REST, "_takes_resources(cluster.table, rest, own, others) or ", ""),
     PlantedBug("a sleeper is never woken", "batch/waiting/parked_jobs.py", "self.woken.append(parked_job)", "pass"),
     PlantedBug(
-        "a smaller job sleeps too", "batch/waiting/parked_jobs.py", "if all(map(le, size, job.size))", "if size"
+        "a smaller job sleeps too",
+        "batch/waiting/parked_jobs.py",
+        "if all(map(le, size, job.size, strict=False))",
+        "if size",
     ),
     PlantedBug(
         "held room causes evictions",
@@ -282,7 +285,10 @@ FAULTS: Final = (
         "return self._log[index : index + 1]",
     ),
     PlantedBug(
-        "a job sleeps behind a larger one", "batch/waiting/parked_jobs.py", "all(map(le, size, job.size))", "True"
+        "a job sleeps behind a larger one",
+        "batch/waiting/parked_jobs.py",
+        "all(map(le, size, job.size, strict=False))",
+        "True",
     ),
     PlantedBug("weights are ignored", _READERS, "weight=max(1, spec.weight)", "weight=1"),
     PlantedBug(

@@ -4,14 +4,12 @@ The choices so far are a tuple, which alone decides whether another device fits.
 expression maps to a Python function. It follows the versions since 1.37 with their default gates.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from itertools import combinations
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from testkit.twins.toleration_twin import tolerates
 
@@ -36,8 +34,6 @@ from berth.api.quantity import parse_quantity
 from berth.core.config.features import Behaviours
 
 MOST = 32
-
-Value = TypeVar("Value")
 
 
 class FaultError(Exception):
@@ -363,7 +359,7 @@ class Twin:
             return not sets or bool(set.intersection(*sets))
         return not any(one & other for one, other in combinations(sets, 2))
 
-    def _short(self, place: DevicePosition, by_name: Mapping[str, Value]) -> dict[str, Value]:
+    def _short[Value](self, place: DevicePosition, by_name: Mapping[str, Value]) -> dict[str, Value]:
         """The same capacities without the driver's domain in their names, if that makes no difference."""
         domain = f"{place.slice.spec.driver}/" if self.behaviours.dra_qualified_capacity_names else ""
         return {name.removeprefix(domain): value for name, value in by_name.items()}

@@ -4,8 +4,6 @@ They are written from the rules, not from the plugins, and share with them only 
 affinity and tolerations.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -7,7 +7,7 @@ by playing the world to its end.
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations, dropwhile, permutations, product
 from math import inf
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from testkit.generators.remedy_clusters import (
     APPS,
@@ -25,7 +25,6 @@ from testkit.generators.remedy_clusters import (
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 
 _AMOUNTS = (*RESOURCES, "devices")
-_T = TypeVar("_T")
 
 
 class Step(NamedTuple):
@@ -39,7 +38,7 @@ class Step(NamedTuple):
     moved: tuple[str, ...] = ()
 
 
-def _subsets(things: Sequence[_T], most: int) -> Iterator[tuple[_T, ...]]:
+def _subsets[T](things: Sequence[T], most: int) -> Iterator[tuple[T, ...]]:
     return (each for size in range(most) for each in combinations(things, size + 1))
 
 

@@ -3,8 +3,6 @@
 They scan all objects on every call, and cache nothing.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Results for small arguments are cached; others are computed each time."""
 
-from __future__ import annotations
-
 import pytest
 
 from berth.api.bounded_cache import bounded_cache

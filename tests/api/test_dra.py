@@ -1,7 +1,5 @@
 """Objects about devices as the API server writes them."""
 
-from __future__ import annotations
-
 import msgspec
 
 from berth.api.dra import AllocationResult, DeviceAttribute, ResourceClaim, ResourceSlice

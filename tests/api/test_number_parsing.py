@@ -1,7 +1,5 @@
 """Parsing numbers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

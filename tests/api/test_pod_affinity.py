@@ -1,7 +1,5 @@
 """Terms of pod affinity: which pods they select, and what becomes of faulty ones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """Quantities."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Effective requests of pods."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import pytest

@@ -1,7 +1,5 @@
 """Label selectors, and the rules for keys and values."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

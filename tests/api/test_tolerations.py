@@ -1,7 +1,5 @@
 """Tolerations against taints."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """Null in JSON, for every field of every type that is decoded."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 from typing import Any

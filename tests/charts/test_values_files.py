@@ -1,7 +1,5 @@
 """A real API server accepts the chart's output for each file in ``values/``, and knows each field of it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Printed commands start in the way in which Berth itself was called."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

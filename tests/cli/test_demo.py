@@ -1,7 +1,5 @@
 """`berth demo`: once from end to end, as a newcomer runs it; and its parts."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

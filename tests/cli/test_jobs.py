@@ -180,7 +180,7 @@ def test_a_long_name_breaks_only_its_own_row():
 def test_jobs_and_queues_fit_80_columns():
     team = "computer-vision"
     names = ("fine-tune-of-the-large-model", "pretraining", "ablation")
-    world = played(NODE, queue(team, deserved=8), *map(job, [team] * 3, names, (1, 2, 2), (2, 4, 1)))
+    world = played(NODE, queue(team, deserved=8), *map(job, [team] * 3, names, (1, 2, 2), (2, 4, 1), strict=False))
     dry_runs = world.scheduler.dry_runs()
     of_jobs = jobs_text(jobs_in_copy(world, world.now_s), with_namespaces=True, width=80)
     of_queues = queues_text(describe_queues(dry_runs, dry_runs.ranked_queues()), width=80)

@@ -1,7 +1,5 @@
 """The choice of the command."""
 
-from __future__ import annotations
-
 import gc
 import signal
 import subprocess

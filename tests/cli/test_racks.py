@@ -139,7 +139,7 @@ def test_moves_clear_one_rack(why, profile, tree):
 @pytest.mark.slow
 def test_packing_moves_a_member_only_within_its_rack(berth, tmp_path):
     members = workers(VOLCANO, "g", range(3), gpus=2)
-    placed = map(running, members, ("a-r0-0", "a-r0-0", "a-r0-1"))
+    placed = map(running, members, ("a-r0-0", "a-r0-0", "a-r0-1"), strict=False)
     fixed = [gpu_pod("full", 4, nodeName="a-r0-0"), gpu_pod("roomy", 1, nodeName="a-r1-0")]
     objects = *racked(a=[2, 1]), *placed, *fixed
 

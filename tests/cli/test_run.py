@@ -1,7 +1,5 @@
 """`berth run` as a command: what it prints where, and its exit codes."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

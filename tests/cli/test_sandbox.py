@@ -1,7 +1,5 @@
 """`berth sandbox`: it serves, writes a kubeconfig that works, and ends when it is asked to."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import signal

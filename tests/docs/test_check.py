@@ -1,7 +1,5 @@
 """The check of the built site finds dead links, and what would be loaded from other hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The code and the commands of ``docs/plugins`` and ``examples/plugins`` work as written."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

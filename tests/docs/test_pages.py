@@ -1,7 +1,5 @@
 """The pages are up to date with the code and the chart, and their links lead somewhere."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

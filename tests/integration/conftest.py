@@ -4,8 +4,6 @@ Both clusters last for the whole run, and are emptied after each test. The real 
 plane, because tests kill its servers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Error messages and exit codes for wrong flags, files and credentials."""
 
-from __future__ import annotations
-
 import re
 import socket
 import subprocess

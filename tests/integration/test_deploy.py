@@ -3,8 +3,6 @@
 `test_deploy_running.py` removes permissions from a running scheduler.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

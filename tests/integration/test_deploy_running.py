@@ -1,7 +1,5 @@
 """The effects of removing a permission from a running scheduler."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Pods with device claims, from creation to allocation and binding."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -4,8 +4,6 @@ Both must accept or reject the same input, and write the same effective configur
 must contain the words that users search for. No API server is needed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Leader election with two replicas: the standby takes over, and no pod is lost."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

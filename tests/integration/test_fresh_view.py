@@ -1,7 +1,5 @@
 """A real API server comes back with other objects, and the scheduler decides on those."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

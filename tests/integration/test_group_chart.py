@@ -1,7 +1,5 @@
 """The chart with pod groups, installed by Helm. Scheduler and operator run outside, under the chart's accounts."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Berth's message on a PodGroup goes on after kube-scheduler's. Each scheduler has its own name and its own pods.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Log lines about pods have kube-scheduler's messages, levels and keys, because log searches rely on them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path

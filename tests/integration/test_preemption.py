@@ -1,7 +1,5 @@
 """Preemption from the decision to the binding, and nominations that become invalid."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.live.manifests import a_node
 from testkit.live.priorities import held, is_terminating, let_go, nominated, pod

@@ -3,8 +3,6 @@
 PREEMPTION_NODES in the environment sets the number of nodes.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Several profiles in one scheduler: each pod is placed by the rules of the one that it names."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Many pods while API servers and schedulers restart: every pod is bound exactly once."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_stream import Creation, misplaced, names, varied_pods, zoned_nodes

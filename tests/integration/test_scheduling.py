@@ -1,7 +1,5 @@
 """Scheduling as users see it: bindings, conditions and events."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

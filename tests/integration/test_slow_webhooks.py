@@ -1,7 +1,5 @@
 """A slow admission webhook for the pods of one workload does not delay other pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -3,8 +3,6 @@
 VOLUME_ROUNDS in the environment sets the number of rounds.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Time stamps and backoff."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.kube import SkippedTime
 

@@ -1,7 +1,5 @@
 """Loading and renewing credentials."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """Versions and served resources."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.fakes.scripted_api import ScriptedApi, Sent
 

@@ -1,7 +1,5 @@
 """Order, merging, pacing and retries of writes, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

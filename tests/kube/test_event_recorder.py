@@ -1,7 +1,5 @@
 """Events, series, sweeps and retries, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

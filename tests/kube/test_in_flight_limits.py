@@ -1,7 +1,5 @@
 """Slow calls delay only calls of their own group; through the dispatcher, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

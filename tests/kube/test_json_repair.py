@@ -1,7 +1,5 @@
 """JSON that Go reads and msgspec refuses."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

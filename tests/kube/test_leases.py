@@ -1,7 +1,5 @@
 """Leader election, in virtual time against a Lease in memory."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import random

@@ -1,7 +1,5 @@
 """Bindings whose answers get lost, against scripted answers over real HTTP."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The choice of a proxy."""
 
-from __future__ import annotations
-
 import pytest
 
 from berth.kube.proxy import proxy_for

@@ -1,7 +1,5 @@
 """The token bucket, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

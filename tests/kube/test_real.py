@@ -1,7 +1,5 @@
 """The client against a real API server: what it accepts, and how it behaves when it is killed or forgets."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """List, watch, resume and relist, against scripted answers over real HTTP."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

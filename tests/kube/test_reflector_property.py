@@ -1,7 +1,5 @@
 """A reflector ends up equal to the server, whatever happened on the way: any changes, cuts, errors and amnesia."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Callable

@@ -1,7 +1,5 @@
 """The patches for status changes."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

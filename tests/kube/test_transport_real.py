@@ -1,7 +1,5 @@
 """Requests and watches over HTTP/2 against a real API server that sends its clients away, dies, or stops answering."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

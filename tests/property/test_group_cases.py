@@ -1,7 +1,5 @@
 """Situations that other gang schedulers handle badly. Each runs in virtual time, for every form and version."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The promises of group scheduling, for random gangs of both forms. `GROUP_SEEDS=500` tries more of them."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

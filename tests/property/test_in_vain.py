@@ -3,8 +3,6 @@
 Uses the default plugins without preemption. The periodic flush of unschedulable pods does not run.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

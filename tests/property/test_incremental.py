@@ -1,11 +1,9 @@
 """After any history, cached results equal the results of a search from scratch."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from random import Random
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import numpy as np
 from hypothesis import settings
@@ -53,8 +51,6 @@ from berth.core.scheduling.profiles import Subscriptions, build_profiles
 from berth.core.search.nodes.filters import CycleError
 from berth.core.search.nodes.find_nodes import Found, NodeFinder, NoNodes
 
-P = TypeVar("P", bound=FrameworkPlugin)
-
 MINOR = "1.37"
 SEED = 7
 EVEN = 0.5
@@ -71,7 +67,7 @@ def the_profile(cluster: Cluster, extras: Collection[str], missing: Collection[s
     Subscriptions(cluster).update(profile.plugins.values())
     more = [EXTRAS[name](cluster) for name in sorted(extras)]
 
-    def mixed(plugins: tuple[P, ...], point: type) -> tuple[P, ...]:
+    def mixed[P: FrameworkPlugin](plugins: tuple[P, ...], point: type) -> tuple[P, ...]:
         own = tuple(plugin for plugin in plugins if plugin.name not in missing)
         middle = len(own) // 2
         return (*own[:middle], *(cast("P", plugin) for plugin in more if isinstance(plugin, point)), *own[middle:])

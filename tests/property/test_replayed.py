@@ -1,7 +1,5 @@
 """A segment that begins at any event repeats all its decisions. `REPLAY_SEEDS=200` tries more histories."""
 
-from __future__ import annotations
-
 import os
 import random
 

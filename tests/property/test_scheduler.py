@@ -1,7 +1,5 @@
 """Whatever the API server does: no pod is lost, none is placed where it does not fit, and the view converges."""
 
-from __future__ import annotations
-
 import math
 from itertools import combinations
 

@@ -3,8 +3,6 @@
 The same random events go to two schedulers. One of them forgets all results before each attempt.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

@@ -80,7 +80,7 @@ def _table(title: str, cells: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
         rows.append([workload, *(row[name] for name in columns), shares])
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for name, *numbers, shares in rows:
-        yield "  ".join([name.ljust(widths[0]), *map(str.rjust, numbers, widths[1:]), shares])
+        yield "  ".join([name.ljust(widths[0]), *map(str.rjust, numbers, widths[1:], strict=False), shares])
 
 
 def _decimals(figure: str) -> int:

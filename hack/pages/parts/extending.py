@@ -1,7 +1,5 @@
 """The parts of ``docs/plugins`` that are made from the code. `hack.pages.render` writes them."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Iterator

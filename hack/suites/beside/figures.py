@@ -83,4 +83,6 @@ def table(title: str, columns: Mapping[str, Column]) -> str:
     labels = next(iter(columns.values()))
     rows = [(title, *columns), *((label, *(each[label] for each in columns.values())) for label in labels)]
     widths = [max(map(len, cells)) for cells in zip(*rows, strict=True)]
-    return "\n".join("   ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]) for row in rows)
+    return "\n".join(
+        "   ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:], strict=False)]) for row in rows
+    )

@@ -3,8 +3,6 @@
 All random choices come from the seed. A failed run prints the command that repeats it.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

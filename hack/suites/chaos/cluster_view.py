@@ -1,7 +1,5 @@
 """The oracle's copy of the cluster, as plain JSON. It uses no scheduler logic."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

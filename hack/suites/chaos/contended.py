@@ -3,8 +3,6 @@
 The oracle and the liveness check do not model preemption, so these suites check it themselves.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from typing import Any, Final

@@ -4,8 +4,6 @@ Each pair of verb and resource has its own generator. So a seed gives the bindin
 they interleave with other requests. A suite may change the plan while the proxy runs.
 """
 
-from __future__ import annotations
-
 import enum
 import random
 import threading

@@ -4,8 +4,6 @@ The bindings of a gang are separate requests, so an observer always sees some be
 on, the room for the others must exist, and no other pod may take it. All pods have one size, so room is a number.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 They need an API server with the built-in group API and the CRD.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Fills a control plane with many nodes and bound pods. They go straight into etcd, as the API would take minutes."""
 
-from __future__ import annotations
-
 import base64
 import json
 import uuid

@@ -4,8 +4,6 @@ It uses the oracle's rules. It skips pods that are gated, are terminating, belon
 unbound volume.
 """
 
-from __future__ import annotations
-
 import time
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 A scheduler that exits has lost its lease, and starts again. The goals are durations, so CI plays none of this.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import traceback

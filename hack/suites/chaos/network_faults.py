@@ -1,7 +1,5 @@
 """The faults of the network and of the API servers, as functions that act on a `Site`."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The ways to play a scene of the network, and to measure each scheduler. The figures come from the audit log."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

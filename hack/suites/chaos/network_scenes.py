@@ -1,7 +1,5 @@
 """The scenes of the network: what each needs, and the rows that it adds to the table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial

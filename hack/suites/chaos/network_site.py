@@ -1,7 +1,5 @@
 """The servers and the schedulers of one scene of the network. Each scheduler has its own balancer, user and lease."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ Berth runs with the chart's account, configuration and FlowSchema, outside kube-
 plane, because priority and fairness lends seats according to past demand. The goals are durations, so CI runs none.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import subprocess

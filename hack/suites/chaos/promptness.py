@@ -5,8 +5,6 @@ irrelevant events, and throughput while writes fail. Run `python -m hack.suites.
 kube-scheduler` to compare.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

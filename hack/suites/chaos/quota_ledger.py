@@ -3,8 +3,6 @@
 A team is a namespace. All pods have one size, so its use is the number of its bound pods that are not terminating.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from typing import NamedTuple

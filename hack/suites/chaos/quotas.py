@@ -1,7 +1,5 @@
 """Chaos suites for quotas. One team borrows most of a small cluster, and two others ask their guarantees back."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping

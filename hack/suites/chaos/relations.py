@@ -1,7 +1,5 @@
 """Rules between pods: required affinity and anti-affinity, and hard topology spread."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any

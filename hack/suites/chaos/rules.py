@@ -4,8 +4,6 @@ A rule takes the cluster before the binding, the pod and the node, and describes
 no logic with the scheduler, so that they cannot share its bugs.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from decimal import Decimal

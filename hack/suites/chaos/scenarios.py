@@ -3,8 +3,6 @@
 `Stage.finish` checks the result of each.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

@@ -1,7 +1,5 @@
 """The environment of one chaos suite: a cluster, a scheduler behind a proxy, and the oracle."""
 
-from __future__ import annotations
-
 import random
 import re
 import time
@@ -155,7 +153,7 @@ class Stage:
             except ApiError as refused:
                 if refused.reason == "NotFound":
                     return
-            except (OSError, HTTPException):
+            except OSError, HTTPException:
                 time.sleep(_PAUSE_S)
             else:
                 return
@@ -167,7 +165,7 @@ class Stage:
         def enough() -> bool:
             try:
                 return len(self.scene.placements()) >= wanted
-            except (OSError, HTTPException, ApiError):
+            except OSError, HTTPException, ApiError:
                 return False
 
         self.scene.until(f"{share:.0%} of {len(self.created)} pods are bound", enough, deadline_s)
@@ -178,7 +176,7 @@ class Stage:
         except ApiError as refused:
             if refused.reason != "AlreadyExists":
                 return False
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return False
         if obj["kind"] == "Pod":
             self.created[object_path(obj)] = obj

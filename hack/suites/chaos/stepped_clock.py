@@ -4,8 +4,6 @@ FILE holds the clock's offset in seconds. It is read periodically, so writing it
 The monotonic clock is not affected.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from pathlib import Path

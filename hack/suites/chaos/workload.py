@@ -4,8 +4,6 @@ Targets of pod affinity and members of a spread are never deleted during a suite
 scheduler has not seen yet could invalidate a binding.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

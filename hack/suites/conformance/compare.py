@@ -5,11 +5,9 @@ Outcomes are compared by part, and every field belongs to one part. Hints are co
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from hack.suites.conformance.records import EventAnswers, Outcome, StatusRecord
-
-V = TypeVar("V")
 
 Answers = Sequence[EventAnswers]
 Compare = Callable[[Outcome, Outcome], list[str]]
@@ -160,7 +158,7 @@ def _names(what: str, wanted: Iterable[str], came: Iterable[str]) -> list[str]:
     return [f"{what}: {' and '.join(words)}"] if words else []
 
 
-def _entries(what: str, wanted: Mapping[str, V], came: Mapping[str, V]) -> list[str]:
+def _entries[V](what: str, wanted: Mapping[str, V], came: Mapping[str, V]) -> list[str]:
     different = sorted(key for key in wanted.keys() | came.keys() if wanted.get(key) != came.get(key))
     words = [f"{what} {key}: wanted {_text(wanted.get(key))}, came {_text(came.get(key))}" for key in different]
     if len(words) > _SHOWN:

@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from hack.suites.conformance.compare import PARTS, differences, hint_differences, hint_verdicts, score_verdicts
@@ -15,9 +15,6 @@ from hack.suites.conformance.evaluate import evaluate
 from hack.suites.conformance.hints import ask
 from hack.suites.conformance.records import HintDocument, Scenario, Vector, VectorError, read_vectors, vector_files
 from hack.suites.conformance.report import Case, Report
-
-V = TypeVar("V", Scenario, HintDocument)
-R = TypeVar("R")
 
 HINTS: Final = "hints"
 SCORES: Final = "scores"
@@ -113,7 +110,7 @@ def _run_hints(document: HintDocument, selection: Selection, report: Report) -> 
     return True
 
 
-def _unless_broken(judge: Callable[[V], R], vector: V) -> R | _Broken:
+def _unless_broken[V: (Scenario, HintDocument), R](judge: Callable[[V], R], vector: V) -> R | _Broken:
     try:
         return judge(vector)
     except Exception as error:  # noqa: BLE001 - whatever it is, it is the result of this vector and is reported

@@ -8,8 +8,6 @@ writes only these two, and prints the beginning of each.
 waits for long and nothing is printed, the delay was outside of the scheduler.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -4,17 +4,13 @@ An `Author` writes one object. The same seed and number give the same object, in
 choices with short and ordinary values, for comparison.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from testkit.builders.costly_selectors import COSTLY
 
 from berth.api.json_objects import JsonObject
-
-T = TypeVar("T")
 
 WORDS: Final = (
     "a",
@@ -48,7 +44,7 @@ class Author:
         self.plain = plain
         self.name = f"odd-{number}"
 
-    def one_of(self, *choices: T) -> T:
+    def one_of[T](self, *choices: T) -> T:
         return self.chance.choice(choices)
 
     def many(self, most: int) -> int:
@@ -56,7 +52,7 @@ class Author:
         drawn = self.chance.choice((1, 2, most // 100, most // 10, most))
         return 1 if self.plain else max(1, drawn)
 
-    def some(self, most: int, make: Callable[[int], T]) -> list[T]:
+    def some[T](self, most: int, make: Callable[[int], T]) -> list[T]:
         return [make(i) for i in range(self.many(most))]
 
     def quantity(self, plain: str = "1") -> str:

@@ -1,7 +1,5 @@
 """Builds objects of each kind that the scheduler watches, with one or two odd fields."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The test stand: a cluster, a scheduler process, measured ordinary pods, and a writer of odd objects."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import ssl
@@ -81,7 +79,7 @@ class Writer:
     def _write(self, obj: JsonObject, number: int) -> None:
         try:
             self._api.create(obj)
-        except (ApiError, OSError):  # some are too much for the API server, or for etcd
+        except ApiError, OSError:  # some are too much for the API server, or for etcd
             self.refused[obj["kind"]] += 1
             return
         self._alive.append(object_path(obj))

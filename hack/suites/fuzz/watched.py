@@ -4,8 +4,6 @@ A thread samples the stack of the event loop. After each iteration of more than 
 duration, the CPU time (the rest went to other processes), and the most frequent functions.
 """
 
-from __future__ import annotations
-
 import selectors
 import sys
 import threading

@@ -9,7 +9,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import StrEnum
-from typing import Final, TypeVar
+from typing import Final
 
 import pytest
 from hack.suites.mutants.mutations import Mutants
@@ -19,9 +19,6 @@ _MEMORY_BYTES: Final = 6 << 30  # a mutant may fill a list in an endless loop
 _HANG_FACTOR: Final = 5
 _HANG_MARGIN_S: Final = 5.0
 
-_Argument = TypeVar("_Argument")
-_Result = TypeVar("_Result")
-
 
 class Verdict(StrEnum):
     KILLED = "killed"
@@ -30,9 +27,9 @@ class Verdict(StrEnum):
     NOT_REACHED = "no test reaches it"
 
 
-def _in_forks(
-    function: Callable[[_Argument], _Result], arguments: Iterable[_Argument], workers: int
-) -> Iterator[tuple[_Argument, _Result | None]]:
+def _in_forks[Argument, Result](
+    function: Callable[[Argument], Result], arguments: Iterable[Argument], workers: int
+) -> Iterator[tuple[Argument, Result | None]]:
     """Call the function in a new process for each argument. The result is None if that process dies."""
     context = multiprocessing.get_context("fork")
     waiting = iter(arguments)

@@ -1,7 +1,5 @@
 """`make requeue`: runs all scenarios. Exits with 1 if a pod is not requeued, or is requeued in vain."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

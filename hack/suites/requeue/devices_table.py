@@ -1,7 +1,5 @@
 """Pods that wait for devices or their claims, and for features of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Pods that are blocked by resources, node affinity, taints, cordons, host ports or scheduling gates."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Preemptors, and pods that are blocked by a nomination."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Pods that wait because of other pods: affinity, anti-affinity, spread."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

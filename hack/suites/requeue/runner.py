@@ -4,8 +4,6 @@ The scheduler's metrics count the requeues. They also show when an event was han
 alone.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Requeue scenarios, and the cluster changes that they consist of."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """All scenarios: pod blocked by X; Y wakes it; Z must not."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from hack.suites.requeue.devices_table import DEVICES_TABLE

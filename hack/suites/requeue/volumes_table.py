@@ -1,7 +1,5 @@
 """Pods that are blocked by claims, classes, volume node affinity, ReadWriteOncePod, attach limits or zones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -42,7 +42,7 @@ class Traffic(NamedTuple):
     running_pods: list[JsonObject]
     requests: list[Request]
 
-    def between(self, from_s: float, until_s: float) -> "Traffic":
+    def between(self, from_s: float, until_s: float) -> Traffic:
         """Return the traffic with only the requests of an interval, whose start becomes the time 0."""
         requests = [it._replace(at_s=it.at_s - from_s) for it in self.requests if from_s <= it.at_s < until_s]
         return self._replace(requests=requests)

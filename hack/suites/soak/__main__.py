@@ -3,8 +3,6 @@
 The oracle checks all bindings. At the end, no pending pod may fit on a node.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

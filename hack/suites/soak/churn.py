@@ -1,7 +1,5 @@
 """Creates, changes and deletes pods and nodes at a steady rate."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Samples a process's memory, open files, tasks and log size, and detects growth."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

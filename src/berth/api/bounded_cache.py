@@ -5,12 +5,11 @@ Results for arguments above a kilobyte are not cached, so that large objects of 
 
 from collections.abc import Callable
 from functools import lru_cache, wraps
-from typing import Any, Final, TypeVar, TypeVarTuple
+from typing import Any, Final, TypeVarTuple
 
 import msgspec
 
 A = TypeVarTuple("A")
-R = TypeVar("R")
 
 _MOST_RESULTS: Final = 4096  # more workloads than wait at a time; with the next limit, the keys take a few megabytes
 _LARGEST_BYTES: Final = 1024  # of the arguments in MessagePack; ordinary terms and selectors are far smaller
@@ -25,7 +24,7 @@ class _TooLargeToCache(Exception):  # noqa: N818 - not an error: `lru_cache` doe
         self.result = result
 
 
-def bounded_cache(function: Callable[[*A], R]) -> Callable[[*A], R]:
+def bounded_cache[*A, R](function: Callable[[*A], R]) -> Callable[[*A], R]:
     """Cache the latest results of *function* for small arguments, which must be hashable."""
 
     @lru_cache(maxsize=_MOST_RESULTS)

@@ -254,7 +254,7 @@ def _is_json(text: str) -> bool:
     """True if the text is valid JSON. Text that is nested too deep for this check exceeds the limit as YAML too."""
     try:
         return may_be_json(text) and bool(json_documents(text))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
 
 

@@ -3,8 +3,6 @@
 `parse_with_days` reads the wider grammar of the commands' flags and of the annotations for simulations.
 """
 
-from __future__ import annotations
-
 import re
 from fractions import Fraction
 

@@ -3,8 +3,6 @@
 `replaced` copies only the dicts along one path. `rfc3339` and its variants write all of Berth's RFC 3339 times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any

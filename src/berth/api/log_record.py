@@ -34,7 +34,7 @@ class ObjectRef(msgspec.Struct, frozen=True):
     namespace: str = ""
 
     @classmethod
-    def of_key(cls, key: str) -> "ObjectRef":
+    def of_key(cls, key: str) -> ObjectRef:
         """The reference for ``namespace/name``, or for a bare name."""
         namespace, _, name = key.rpartition("/")
         return cls(name, namespace)

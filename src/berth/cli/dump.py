@@ -85,7 +85,7 @@ def _hide(args: argparse.Namespace, lines: Sequence[bytes]) -> tuple[HiddenDump,
     own = sorted(ConfigFile("the dump", header.config).enabled_names().difference(IN_TREE, PLUGINS))
     try:
         return *_checked(args, lines), []
-    except (ConfigError, RecordingError):
+    except ConfigError, RecordingError:
         if not own:
             raise
     plain, with_defaults = (

@@ -3,8 +3,6 @@
 Error messages follow Go's pflag, because users search for them.
 """
 
-from __future__ import annotations
-
 import csv
 import ipaddress
 import re

@@ -4,8 +4,6 @@
 with a dash. Names cannot be abbreviated.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterator, Sequence

@@ -42,7 +42,7 @@ def complete_why() -> None:
 def _completions(words: Sequence[str]) -> list[str]:
     try:
         candidates = _candidates(words[:-1], words[-1])
-    except (ArgumentError, InputError, KubeError, msgspec.MsgspecError):  # a message would spoil the user's line
+    except ArgumentError, InputError, KubeError, msgspec.MsgspecError:  # a message would spoil the user's line
         return [_ERROR]
     matching = sorted({each for each in candidates if each.startswith(words[-1]) and each.isprintable()})
     return [*matching, _NO_FILES] if matching else [_FILES]

@@ -1,15 +1,13 @@
 """Lists objects from the API server, one page at a time."""
 
 from collections.abc import AsyncIterator
-from typing import Final, Generic, TypeVar
+from typing import Final
 from urllib.parse import urlencode
 
 import msgspec
 
 from berth.kube.session import Api
 from berth.simulated.worlds.snapshot import InputError
-
-T = TypeVar("T")
 
 _PAGE: Final = 500  # as kubectl; the chart's Job has little memory
 
@@ -18,14 +16,14 @@ class _ListMeta(msgspec.Struct):
     token: str = msgspec.field(default="", name="continue")
 
 
-class Page(msgspec.Struct, Generic[T]):
+class Page[T](msgspec.Struct):
     """One answer to a request for a list."""
 
     metadata: _ListMeta
     items: list[T] | None = None
 
 
-async def list_objects(session: Api, path: str, page_type: type[Page[T]], **query: str) -> AsyncIterator[T]:
+async def list_objects[T](session: Api, path: str, page_type: type[Page[T]], **query: str) -> AsyncIterator[T]:
     """Yield the objects at *path*. Raises `KubeError` and `InputError`."""
     query["limit"] = str(_PAGE)
     while query.get("continue") != "":

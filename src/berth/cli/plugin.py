@@ -112,4 +112,4 @@ def _list(options: argparse.Namespace) -> int:
 def _print_table(rows: Sequence[Sequence[str]]) -> None:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        print("   ".join(map(str.ljust, row, widths)).rstrip())
+        print("   ".join(map(str.ljust, row, widths, strict=False)).rstrip())

@@ -18,7 +18,7 @@ def show_nothing(_found: object) -> None:
     """Do nothing. This stands in for a function that shows progress."""
 
 
-def _line_for(output: str) -> "StatusLine | None":
+def _line_for(output: str) -> StatusLine | None:
     if output in ("json", "yaml") or not sys.stderr.isatty():
         return None
     from berth.cli.status_line import StatusLine  # noqa: PLC0415 - rich is slow to import

@@ -41,7 +41,7 @@ def print_answer(text: str) -> None:
         console.print(line, soft_wrap=True)
 
 
-def drawn(text: str, console: "Console") -> "Iterator[Text]":
+def drawn(text: str, console: Console) -> Iterator[Text]:
     """Yield the lines for a console. Commands are never broken, so that they can be copied."""
     from rich.text import Text  # noqa: PLC0415 - the same
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from copy import copy
 from functools import cache
 from threading import Lock
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import urlencode
 
 import msgspec
@@ -30,8 +30,6 @@ from berth.tools.sources.leader import Leader, NoLeaderError
 from berth.tools.ui.documents import PageState, PodAnswer, pod_answer, pod_use
 from berth.tools.ui.pod_search import best_matches
 from berth.tools.ui.waiting_list import FITS
-
-T = TypeVar("T")
 
 _SHORTEST_PAUSE_S: Final = 10.0  # between two reads of a live cluster, which list all its objects
 _PAUSE_PER_READ: Final = 20  # times the duration of a read, so that the API server is busy with it 5 % of the time
@@ -107,7 +105,7 @@ class LeaderSite:
             found = explain_live(args, named, reply, lambda each: answers_on(args, each).about_one(named))
             return pod_answer(found, told.use)
 
-    async def _read(self, path: str, document: type[T]) -> T:
+    async def _read[T](self, path: str, document: type[T]) -> T:
         async with open_session(self._args) as session:
             self._server = session.server
             leader = self._leader = self._leader or await leader_of(self._args, session)

@@ -62,7 +62,7 @@ class FreeDevices(NamedTuple):
         total: Floats = (self.numbers * self.free).sum(axis=0) / WHOLE
         return total
 
-    def before_and_after(self, cpu: int, memory: int, requests: Sequence[DeviceRequest]) -> "FreeDevices":
+    def before_and_after(self, cpu: int, memory: int, requests: Sequence[DeviceRequest]) -> FreeDevices:
         """Return all nodes twice: as they are, then with a pod that takes the first fitting devices, as in DRA."""
         cpus = np.concatenate([self.cpu, self.cpu - np.float32(cpu)])
         memories = np.concatenate([self.memory, self.memory - np.float32(memory)])

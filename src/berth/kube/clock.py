@@ -4,8 +4,6 @@ Loops take time, sleep and jitter from a `Clock`, so that tests can run them in 
 requests use the event loop's time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

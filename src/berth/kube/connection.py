@@ -16,8 +16,6 @@ An *outage* means that the connection was lost, and no new one worked for at lea
 restored meanwhile. The time that a slow server takes for its answer does not count.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

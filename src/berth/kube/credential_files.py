@@ -44,7 +44,7 @@ def read_authorities(path: str, data: str = "") -> str:
         try:
             certificate = base64.b64decode(body)
             context.load_verify_locations(cadata=certificate)
-        except (ValueError, ssl.SSLError):
+        except ValueError, ssl.SSLError:
             _LOG.warning("%s: certificate %d is malformed", "certificate-authority-data" if data else path, number)
         else:
             valid.append(ssl.DER_cert_to_PEM_cert(certificate))

@@ -7,8 +7,6 @@ subscribers, the sessions. This module does no HTTP.
 Source: k8s client-go tools/clientcmd/client_config.go, rest/config.go and transport/round_trippers.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import logging
@@ -16,7 +14,6 @@ import os
 import ssl
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeAlias
 from urllib.parse import quote
 
 import msgspec
@@ -104,7 +101,7 @@ class Anonymous(msgspec.Struct, frozen=True):
         return f"no credentials for {without_login(self.server)}"
 
 
-CredentialSource: TypeAlias = Kubeconfig | InCluster | Anonymous
+type CredentialSource = Kubeconfig | InCluster | Anonymous
 
 
 def choose_source(kubeconfig: str = "", *, master: str = "") -> CredentialSource:

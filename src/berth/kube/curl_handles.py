@@ -3,8 +3,6 @@
 If the credentials have no CA, the handles trust Python's default CAs, and not those at the path built into libcurl.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import sys

@@ -4,8 +4,6 @@ libcurl fills a buffer that `read` empties. If the reader is behind, libcurl sto
 flow-control window. The other streams of an HTTP/2 connection go on.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any, Final

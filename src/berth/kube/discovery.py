@@ -3,8 +3,6 @@
 Asked at the start, so that a feature whose API is missing can be left out instead of failing again and again.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

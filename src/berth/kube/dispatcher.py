@@ -4,8 +4,6 @@ Status patches are queued and return a future at once. Patches of one pod are se
 are merged. A binding drops the waiting patch of its pod, and no patch overtakes it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 from collections.abc import Callable

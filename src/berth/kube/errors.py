@@ -1,7 +1,5 @@
 """The errors of the client. All are subclasses of `KubeError`. The callers decide about retries."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 
 import msgspec
@@ -164,7 +162,7 @@ def error_from_response(http_status: int, body: bytes, retry_after: str | None =
     retry_after_s = float(retry_after) if retry_after and retry_after.isascii() and retry_after.isdigit() else None
     try:
         status = _decode_status(body)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         text = body[:_TEXT_LIMIT].decode("utf-8", "replace").strip()
         status = ApiStatus(message=text)
     return error_from_status(status, http_status=http_status, retry_after_s=retry_after_s)

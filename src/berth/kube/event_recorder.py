@@ -10,15 +10,13 @@ event would keep a past cause.
 Source: k8s client-go tools/events, event_broadcaster.go and event_recorder.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re
 import uuid
 from collections import deque
 from collections.abc import Callable
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import msgspec
 
@@ -131,7 +129,7 @@ class _Job(msgspec.Struct):
     tries: int = 0
 
 
-_Key: TypeAlias = tuple[str, str, str, str, ObjectReference, int]
+type _Key = tuple[str, str, str, str, ObjectReference, int]
 
 _encode = msgspec.json.Encoder().encode
 

@@ -6,8 +6,6 @@ and all the time it needs: it may show a code, or ask for one. Else its stderr i
 Source: k8s client-go plugin/pkg/client/auth/exec/exec.go and pkg/apis/clientauthentication/v1/types.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime as dt
 import logging
@@ -128,7 +126,7 @@ async def _output_of(
 def _status_of(plugin: ExecConfig, output: bytes) -> PluginStatus:
     try:
         answer = msgspec.convert(load_yaml(output), _Answer)
-    except (msgspec.ValidationError, TextError):
+    except msgspec.ValidationError, TextError:
         raise CredentialsPendingError(f"exec {plugin.command}: printed no ExecCredential") from None
     status = answer.status
     if answer.api_version != plugin.api_version:

@@ -11,8 +11,6 @@ before any is known to be slow. Renewals need another priority level: accounts i
 `flowSchema.enabled` gives it to others.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -5,8 +5,6 @@ object would make a whole list unreadable. So if a list or a watch event cannot 
 again.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -3,8 +3,6 @@
 Used for the client certificate and for the serving port's certificate.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 import tempfile
@@ -45,7 +43,7 @@ def _file_in_memory() -> int | None:
     """Create a file in memory, and return its descriptor, or None where that is unsupported, as on macOS."""
     try:
         return os.memfd_create("berth-certificate")
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         return None
 
 

@@ -6,13 +6,11 @@ them. No error quotes a value of the file, because any of them may be a secret.
 Source: k8s client-go tools/clientcmd/api/types.go, loader.go, client_config.go and validation.go.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import msgspec
 from msgspec import inspect
@@ -26,8 +24,6 @@ from berth.kube.errors import CredentialsError
 
 PLUGIN_EXTENSION = "client.authentication.k8s.io/exec"
 """The cluster extension that is passed to exec plugins."""
-
-T = TypeVar("T", bound=msgspec.Struct)
 
 
 class Extension(msgspec.Struct, frozen=True):
@@ -199,7 +195,7 @@ def _piped(path: str) -> bytes:
     return read_file(path)
 
 
-def _entry(
+def _entry[T: msgspec.Struct](
     files: list[tuple[Path, dict[str, Any]]], kind: str, name: str, type_: type[T], *, is_required: bool
 ) -> tuple[T, Path]:
     """Return the named context, cluster or user and the file that has it, or an empty entry if it is not required."""
@@ -258,14 +254,14 @@ def _check(context: _Context, cluster: ClusterEntry, user: UserEntry) -> None:
             raise CredentialsError(f"user {context.user!r}: {fault}" if context.user else fault)
 
 
-def _absolute(holder: T, folder: Path, *names: str) -> T:
+def _absolute[T: msgspec.Struct](holder: T, folder: Path, *names: str) -> T:
     paths = {name: str(folder / path) for name in names if (path := getattr(holder, name))}
     return replace(holder, **paths)
 
 
-def _without(holder: T, *names: str) -> T:
+def _without[T: msgspec.Struct](holder: T, *names: str) -> T:
     return replace(holder, **dict.fromkeys(names, ""))
 
 
-def _merged(holder: T, changes: T) -> T:
+def _merged[T: msgspec.Struct](holder: T, changes: T) -> T:
     return replace(holder, **{name: value for name, value in asdict(changes).items() if value})

@@ -7,8 +7,6 @@ whole duration.
 Source: k8s client-go tools/leaderelection, leaderelection.go and resourcelock/leaselock.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

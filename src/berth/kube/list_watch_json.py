@@ -2,15 +2,13 @@
 
 from collections.abc import Callable
 from functools import cached_property
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
 from berth.api.zero_values import with_zero_values
 from berth.kube.errors import ApiError, ApiStatus, ServerError, error_from_status
 from berth.kube.json_repair import repaired
-
-AnyT = TypeVar("AnyT")  # the type of an object; msgspec.Raw if it is decoded in a second step
 
 _LONGEST_HEAD_BYTES = 4096  # of a page, before its items; a token has the namespace and name of one object
 
@@ -22,14 +20,14 @@ class ListMeta(msgspec.Struct, rename="camel"):
     continue_: str = msgspec.field(name="continue", default="")
 
 
-class ObjectList(msgspec.Struct, Generic[AnyT]):
+class ObjectList[AnyT](msgspec.Struct):
     """One page of a list."""
 
     metadata: ListMeta
     items: list[AnyT] | None = None  # null where Go has an empty list
 
 
-class WatchEvent(msgspec.Struct, Generic[AnyT], gc=False):
+class WatchEvent[AnyT](msgspec.Struct, gc=False):
     """One line of a watch."""
 
     type: str
@@ -58,7 +56,7 @@ UNREADABLE = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 """The errors of decoding JSON that is malformed, has another shape, or is nested too deep."""
 
 
-class Decoders(Generic[AnyT]):
+class Decoders[AnyT]:
     """Decodes pages, watch events and single objects of one kind.
 
     Each decoder is built on first use: that takes up to some milliseconds, and many kinds have no objects.
@@ -125,7 +123,7 @@ def early_token(body: bytes) -> str:
         return ""
 
 
-def decode_again(decode: Callable[[bytes], AnyT], raw: bytes) -> AnyT:
+def decode_again[AnyT](decode: Callable[[bytes], AnyT], raw: bytes) -> AnyT:
     """Decode *raw*. If that fails, repair it and decode it again."""
     try:
         return decode(raw)

@@ -11,8 +11,6 @@ second 8. The pod is then read again at second 35, and the binding fails only if
 Source: k8s pkg/scheduler/framework/plugins/defaultbinder/default_binder.go, ``Bind``.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable
 

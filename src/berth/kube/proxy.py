@@ -3,8 +3,6 @@
 Source: golang.org/x/net/http/httpproxy, which upstream's client uses.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 from collections.abc import Mapping

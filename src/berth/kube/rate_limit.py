@@ -1,7 +1,5 @@
 """The rate limit of writes: a token bucket for `clientConnection.qps` and `burst`."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

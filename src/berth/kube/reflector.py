@@ -13,15 +13,13 @@ Objects are decoded from the watch's bytes into a msgspec type. If an object can
 out. If the handler raises, the error is reported. The store keeps the object even then.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging
 import math
 from collections.abc import AsyncIterator, Callable
 from functools import partial
-from typing import Generic, Protocol, TypeAlias, TypeVar
+from typing import Protocol
 from urllib.parse import quote, urlencode
 
 import msgspec
@@ -106,22 +104,20 @@ class KubeObject(Protocol):
     def metadata(self) -> Metadata: ...
 
 
-T = TypeVar("T", bound=KubeObject)
-T_contra = TypeVar("T_contra", bound=KubeObject, contravariant=True)
-Key: TypeAlias = tuple[str, str]  # namespace (empty for cluster-wide objects), name
+type Key = tuple[str, str]  # namespace (empty for cluster-wide objects), name
 
 
-class Handler(Protocol[T_contra]):
+class Handler[T: KubeObject](Protocol):
     """Receives changes, one at a time, in the order of the server."""
 
-    def updated(self, obj: T_contra) -> None:
+    def updated(self, obj: T) -> None:
         """Handle a new or changed object. If its name had another UID before, `deleted` was called first."""
 
-    def deleted(self, obj: T_contra) -> None:
+    def deleted(self, obj: T) -> None:
         """Handle an object that is gone or left the selector. After a missed deletion, *obj* is its last state."""
 
 
-class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
+class ListWatch[T: KubeObject](msgspec.Struct, frozen=True, kw_only=True):
     """The objects to list and watch.
 
     Attributes:
@@ -163,12 +159,12 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
         return {name: text for name, text in selectors.items() if text}
 
 
-LeftOut: TypeAlias = Callable[[str, str, Exception], None]
-Problem: TypeAlias = Callable[[str, KubeError], None]
-Recovery: TypeAlias = Callable[[str], None]
+type LeftOut = Callable[[str, str, Exception], None]
+type Problem = Callable[[str, KubeError], None]
+type Recovery = Callable[[str], None]
 
 
-class Reflector(Generic[T]):
+class Reflector[T: KubeObject]:
     """Keeps `store` equal to the API server's objects, and calls the handler for every change.
 
     Attributes:

@@ -3,8 +3,6 @@
 It is a strategic merge patch with only the differences, so that conditions of other controllers stay.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

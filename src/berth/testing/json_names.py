@@ -56,6 +56,6 @@ def _fields_by_name(struct: type[msgspec.Struct]) -> dict[str, FieldInfo]:
 def _is_valid(value: Any, expected: Any) -> bool:
     try:
         msgspec.json.decode(msgspec.json.encode(value), type=expected)
-    except (msgspec.ValidationError, TypeError):
+    except msgspec.ValidationError, TypeError:
         return False
     return True

@@ -10,7 +10,7 @@ from datetime import UTC
 from functools import partial
 from inspect import iscoroutinefunction
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -35,8 +35,6 @@ from berth.testing.stepped_loop import SteppedLoop
 from berth.testing.world_api import AnyObject, ObjectKey, ObjectStore, WorldApi, key_of, manifest_of
 from berth.testing.world_config import world_config
 from berth.v1 import Plugin
-
-P = TypeVar("P", bound=Plugin)
 
 _THREAD_POLL_S: Final = 0.001  # real time; a test waits about this long for each call in a thread
 _SILENCE_S: Final = 10.0  # real time; after it, the server of a timer counts as hanging
@@ -166,7 +164,7 @@ class World:
             self._events.append(Tick())
             self._settle()
 
-    def plugin(self, cls: type[P]) -> P:
+    def plugin[P: Plugin](self, cls: type[P]) -> P:
         """The object of this class, from the first profile that has one."""
         for profile in self._scheduler.profiles.values():
             for each in profile.plugins.values():

@@ -48,18 +48,18 @@ class Node:
     def has_failed(self) -> bool:
         return self.is_cordoned or self.is_dead
 
-    def passes_plugins(self, pod: "Pod") -> bool:
+    def passes_plugins(self, pod: Pod) -> bool:
         is_healthy_enough = self.health == "healthy" or (self.health == "degraded" and not pod.is_fragile)
         return is_healthy_enough and not (pod.is_picky and self.refuses_picky)
 
-    def reaches_volume(self, pod: "Pod") -> bool:
+    def reaches_volume(self, pod: Pod) -> bool:
         return pod.zone in ("", self.zone)
 
-    def admits(self, pod: "Pod") -> bool:
+    def admits(self, pod: Pod) -> bool:
         is_open = not self.has_failed and (pod.tolerates or not self.is_tainted)
         return is_open and self.passes_plugins(pod) and self.reaches_volume(pod)
 
-    def is_sure_for(self, pod: "Pod", left: Amounts) -> bool:
+    def is_sure_for(self, pod: Pod, left: Amounts) -> bool:
         """Return True if a NUMA zone certainly fits a pod. A node with zones has two of equal size."""
         return not self.has_zones or pod.demand[GPU] <= (left[GPU] // 2 if left[GPU] == self.offered[GPU] else 1)
 
@@ -100,7 +100,7 @@ class Group:
     queue: str
     counts_min_resources: bool
     manifest: JsonObject
-    members: list["Pod"] = field(default_factory=list)
+    members: list[Pod] = field(default_factory=list)
     operator: str = ""
     kept_position: str = _NOT_YET
     is_urgent: bool = False
@@ -109,7 +109,7 @@ class Group:
     is_in_backoff: bool = False
 
     @property
-    def running(self) -> list["Pod"]:
+    def running(self) -> list[Pod]:
         return [pod for pod in self.members if pod.runs]
 
     @property
@@ -197,12 +197,12 @@ class Pod:
         is_scale_up = self.controller != "Job" and not self.node and self.runs_with_others and not self.group.is_short
         return self.created if self.is_crash_looping or is_scale_up else min(self.created, self.submitted)
 
-    def sorts_before(self, other: "Pod") -> bool:
+    def sorts_before(self, other: Pod) -> bool:
         """A user's key decides only within one queue, namespace and priority."""
         is_peer = (self.queue, self.namespace, self.priority) == (other.queue, other.namespace, other.priority)
         return is_peer and self.kept_position == other.kept_position and self.sort_key < other.sort_key
 
-    def returns_before(self, other: "Pod") -> bool:
+    def returns_before(self, other: Pod) -> bool:
         """Return True if the pod's gang is interrupted, and so is ahead of *other* in the same queue and priority."""
         is_peer = bool(self.queue) and (self.queue, self.priority) == (other.queue, other.priority)
         return is_peer and self.kept_position < other.kept_position
@@ -235,7 +235,7 @@ class Pod:
         return self.scheduler == _FOREIGN
 
     @property
-    def segment_members(self) -> list["Pod"]:
+    def segment_members(self) -> list[Pod]:
         """The pods of its segment, with itself. Empty if it has none."""
         members = self.group.members if self.group and self.limits.segment_size else ()
         return [pod for pod in members if pod.limits.segment == self.limits.segment]

@@ -29,7 +29,7 @@ class Unit:
     """Running pods that are covered or borrowing together. A further member knows the unit of its job's *minimum*."""
 
     pods: list[Pod]
-    minimum: "Unit | None" = None
+    minimum: Unit | None = None
 
     @property
     def demand(self) -> Amounts:

@@ -1,7 +1,5 @@
 """The scheduler's cache of pods and nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Coded columns, the change log, the images and the order of zones."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Mapping

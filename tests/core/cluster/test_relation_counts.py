@@ -1,7 +1,5 @@
 """The counts of labels and affinity terms equal a recount of the pods after any sequence of events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

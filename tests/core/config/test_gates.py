@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from testkit.builders.config import default_gates, features_of, row_of
 

@@ -1,7 +1,5 @@
 """Validation of flags, and the file of allowed metric labels."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

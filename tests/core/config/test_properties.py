@@ -1,7 +1,5 @@
 """Properties that hold over the whole schema: the structs and the table of bounds are where bad values come from."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -28,7 +28,7 @@ class PreferArgs(Args, frozen=True):
 
 
 class Prefer(Plugin):
-    args: "PreferArgs"
+    args: PreferArgs
 
     def pre_filter(self, _pod: object) -> None: ...
 

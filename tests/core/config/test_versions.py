@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import fields
 from testkit.builders.config import default_gates, forced_gates, row_of

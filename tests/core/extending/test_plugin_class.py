@@ -68,3 +68,16 @@ def test_a_bare_default_of_a_duration_gives_a_warning_and_fails_no_check(default
     cls = type("Odd", (Plugin,), {"filter": nothing, "__annotations__": {"args": Outer}})
     assert [f"args.inner.margin {text}" in line for line in describe(cls).warnings] == [True] * bool(text)
     check_plugin(cls, rounds=1)
+
+
+def test_annotations_may_name_types_that_only_a_type_checker_imports():
+    class Limit(Args, frozen=True):
+        most: int = 1
+
+    class Typed(Plugin):
+        args: Limit
+        client: Unimported  # noqa: F821
+
+        def filter(self, _pod: Unimported, _node: Unimported) -> None: ...  # noqa: F821
+
+    check_plugin(Typed, rounds=1)

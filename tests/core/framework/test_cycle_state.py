@@ -1,7 +1,5 @@
 """The values that plugins store during an attempt."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

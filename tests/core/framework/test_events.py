@@ -1,7 +1,5 @@
 """Matching cluster events against registrations."""
 
-from __future__ import annotations
-
 import pytest
 
 from berth.core.framework.events import (

@@ -1,7 +1,5 @@
 """Allowing and rejecting pods that wait in Permit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

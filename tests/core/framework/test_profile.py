@@ -1,7 +1,5 @@
 """From a configuration to plugins in order: the extension points of each, and invalid profiles."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """The statuses that each extension point allows, and their effects."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A plugin's answer."""
 
-from __future__ import annotations
-
 import pytest
 
 from berth.core.framework.status import SKIP, SUCCESS, Code, Status, error, unresolvable, unschedulable

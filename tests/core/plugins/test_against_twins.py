@@ -1,7 +1,5 @@
 """Every filter and score matches its node by node twin, for rows in any order."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from hypothesis import given, settings

@@ -1,7 +1,5 @@
 """The contract between the framework and every plugin of the registry."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any

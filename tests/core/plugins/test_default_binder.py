@@ -1,7 +1,5 @@
 """The plugin DefaultBinder."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.objects import a_cluster, a_handle
 

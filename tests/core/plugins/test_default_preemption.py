@@ -1,7 +1,5 @@
 """DefaultPreemption: eligibility, victims, the choice of the node, and messages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

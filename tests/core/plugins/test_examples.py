@@ -4,8 +4,6 @@ A file is named after its plugin. It has manifests, and then the outcome. For fi
 pod with its feasible nodes, their scores, and the reasons against the other nodes.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """ImageLocality; sizes in mebibytes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from unittest.mock import Mock
 

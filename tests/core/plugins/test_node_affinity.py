@@ -1,7 +1,5 @@
 """NodeAffinity."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

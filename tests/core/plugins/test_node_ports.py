@@ -1,7 +1,5 @@
 """NodePorts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

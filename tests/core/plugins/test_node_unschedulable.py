@@ -1,7 +1,5 @@
 """The plugin NodeUnschedulable."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """The plugin PrioritySort."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

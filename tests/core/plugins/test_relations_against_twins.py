@@ -1,7 +1,5 @@
 """Spreading and pod affinity match their pod by pod twins, for rows in any order."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 The plugins keep what they need as things come, change and go; the twins look at everything anew.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import chain
 

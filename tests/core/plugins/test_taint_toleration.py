@@ -1,7 +1,5 @@
 """TaintToleration."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

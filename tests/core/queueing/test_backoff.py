@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from testkit.builders.queueing import NODE_ADD, ManualClock, by_priority, make_entry, make_pod, make_world, waiter
 

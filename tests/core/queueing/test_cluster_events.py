@@ -1,7 +1,5 @@
 """The cluster events that an update of a pod or node causes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Gating pods at PreEnqueue, checking them again, and the metrics."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.config import row_of
 from testkit.builders.queueing import (

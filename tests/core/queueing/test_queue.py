@@ -1,7 +1,5 @@
 """Adding, popping, updating and deleting pods in the scheduling queue."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.queueing import (
     BOTH,

@@ -1,7 +1,5 @@
 """Cluster events move unschedulable pods to the active or the backoff queue."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.queueing import (
     CSI_NODE_UPDATE,

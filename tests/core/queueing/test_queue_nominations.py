@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from testkit.builders.queueing import NEWEST, NODE_ADD, OLDEST, make_pod, make_world, waiter
 
 from berth.core.cluster.pods import PodInfo

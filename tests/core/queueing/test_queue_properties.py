@@ -1,7 +1,5 @@
 """Whatever happens, in whatever order: no pod is lost, and the index finds what a plain loop would."""
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from typing import Any

@@ -1,7 +1,5 @@
 """The choice of queueing hints for an event, and their combined result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

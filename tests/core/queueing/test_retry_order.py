@@ -1,7 +1,5 @@
 """Equal pods get freed resources in the order of their arrival, however slow the attempts are."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import msgspec

@@ -1,7 +1,5 @@
 """The binding cycle: the order of its steps, and its failures."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

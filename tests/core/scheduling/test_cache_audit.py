@@ -1,7 +1,5 @@
 """The audit finds and repairs differences between the informers and the core."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Any

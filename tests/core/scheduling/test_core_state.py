@@ -1,7 +1,5 @@
 """Building a scheduler from a configuration: profiles, missing plugins and error messages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The effects of informer events on the queue and the cache."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Malformed objects, and late, repeated or reordered events: the harm is limited, and the cache converges."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """The state after a binding succeeds or fails."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

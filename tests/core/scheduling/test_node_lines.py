@@ -1,7 +1,5 @@
 """Log lines about each node, at verbosity 10."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.scheduling import cluster_of
 from testkit.fakes.plugins import Filter, NormalizedScore, Score, profile_of

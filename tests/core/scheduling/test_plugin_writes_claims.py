@@ -1,7 +1,5 @@
 """Writing claims of devices, over an API in memory and in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from functools import partial

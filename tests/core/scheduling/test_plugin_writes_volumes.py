@@ -1,7 +1,5 @@
 """Writing volumes and claims, and waiting in between, over an API in memory and in virtual time."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

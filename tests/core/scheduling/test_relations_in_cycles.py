@@ -1,7 +1,5 @@
 """Rules between pods in whole cycles, with caches and nominations."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """A bound pod whose resize is deferred preempts on its own node."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 from testkit.builders.config import a_document, decoded

@@ -1,7 +1,5 @@
 """Scheduling the next pod, and handling a failed attempt."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """One scheduling cycle from PreFilter to Permit, with Reserve and Unreserve."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections.abc import Callable, Iterable

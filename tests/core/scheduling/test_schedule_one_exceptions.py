@@ -1,7 +1,5 @@
 """An exception in a plugin fails one pod and logs a traceback. Scheduling continues."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 
 import pytest

@@ -1,7 +1,5 @@
 """Events that requeue a pod: the release of a device or volume, and freed resources on nodes that the pod can use."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """The control plane's builder finds existing binaries, detects stale ones, and explains errors."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

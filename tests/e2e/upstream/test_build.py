@@ -1,7 +1,5 @@
 """The suite is pinned to the very version of the control plane that it tests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

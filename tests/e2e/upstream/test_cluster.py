@@ -1,7 +1,5 @@
 """The cluster for Kubernetes' end-to-end suite, in which Berth has only kube-scheduler's permissions."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

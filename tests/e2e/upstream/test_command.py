@@ -1,7 +1,5 @@
 """Selecting specs on the command line."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

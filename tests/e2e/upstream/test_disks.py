@@ -1,7 +1,5 @@
 """The provisioner creates a volume on the selected node, and deletes it after its claim."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Reading, comparing and writing the results of the suite."""
 
-from __future__ import annotations
-
 import json
 import xml.etree.ElementTree as ET
 from collections.abc import Mapping

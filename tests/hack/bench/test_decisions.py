@@ -1,7 +1,5 @@
 """The cost of decisions is measured for every kind of pod, and each of them can be placed."""
 
-from __future__ import annotations
-
 import pytest
 from hack.bench import decisions
 

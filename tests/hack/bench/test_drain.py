@@ -1,7 +1,5 @@
 """The throughput measurement on real servers, and its errors."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

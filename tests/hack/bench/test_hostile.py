@@ -1,7 +1,5 @@
 """The benchmark of hostile pods runs and times every step for every kind of pod."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

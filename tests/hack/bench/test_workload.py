@@ -1,7 +1,5 @@
 """A workload's file becomes the objects of a measurement, and a wrong one is refused with its name."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

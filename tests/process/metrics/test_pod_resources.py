@@ -1,7 +1,5 @@
 """The page ``/metrics/resources``: requests and limits of pods."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 

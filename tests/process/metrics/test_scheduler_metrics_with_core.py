@@ -1,7 +1,5 @@
 """From what happens in the world to the metrics: results, durations across steps, and what goes on at once."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The exact events and status patches for pods."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """`berth run` up to the running scheduler: versions, configuration, what is refused, signals and the serving port."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

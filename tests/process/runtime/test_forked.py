@@ -1,7 +1,5 @@
 """Work in a forked child process."""
 
-from __future__ import annotations
-
 import os
 import sys
 

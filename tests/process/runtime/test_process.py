@@ -1,7 +1,5 @@
 """The running scheduler in virtual time: its start, its leadership, and how it ends."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Any

@@ -1,7 +1,5 @@
 """The decision loop: short bursts, room for bindings, waking, timers, and how it ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Requests that hang delay only their own pods; with the whole scheduler, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

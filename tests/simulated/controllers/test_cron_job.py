@@ -1,7 +1,5 @@
 """CronJobs: schedules, and the history of Jobs."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

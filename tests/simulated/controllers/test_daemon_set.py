@@ -1,7 +1,5 @@
 """DaemonSets: which nodes get a pod, and how it is pinned."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Deployments and their ReplicaSets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """PodDisruptionBudgets: the number of allowed disruptions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Garbage collection: objects whose owners are deleted."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Jobs: the number of running pods, and completion."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

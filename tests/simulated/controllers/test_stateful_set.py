@@ -1,7 +1,5 @@
 """StatefulSets: order, revisions and claims."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

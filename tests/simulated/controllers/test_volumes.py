@@ -1,7 +1,5 @@
 """Binding PersistentVolumeClaims to PersistentVolumes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

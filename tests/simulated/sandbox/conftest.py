@@ -1,7 +1,5 @@
 """kubectl, nodes and controllers for the embedded API server."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The server as such: discovery, paths, credentials, TLS, restarts."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import socket

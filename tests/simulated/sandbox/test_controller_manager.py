@@ -1,7 +1,5 @@
 """Objects that make a controller fail do not affect other objects."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -4,8 +4,6 @@ The requests are in `testkit.sandbox.same_answers`. Uids, times, versions and ge
 else has to be identical.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import AsyncIterator

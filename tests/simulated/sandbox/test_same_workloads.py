@@ -1,7 +1,5 @@
 """The sandbox's controllers create the same objects as kube-controller-manager."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

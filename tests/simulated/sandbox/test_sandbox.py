@@ -1,7 +1,5 @@
 """The sandbox as a whole: API server, nodes and kubeconfig, here and in a process of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

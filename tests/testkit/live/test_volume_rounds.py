@@ -1,7 +1,5 @@
 """The checks of a round, on hand-written histories."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.live.volume_claims import BOUND, SELECTED_NODE, a_claim, a_pod_with, a_volume
 from testkit.live.volume_rounds import (

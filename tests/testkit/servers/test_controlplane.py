@@ -1,7 +1,5 @@
 """The real control plane for tests: restarts, users, compaction and cleanup."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

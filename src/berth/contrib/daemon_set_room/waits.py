@@ -67,7 +67,7 @@ class Waits(NamedTuple):
         presence: NDArray[np.float64],
         now_s: float,
         keep_for_s: float,
-    ) -> "Waits":
+    ) -> Waits:
         """Return the waits after an observation. Nodes and DaemonSets that it does not include are forgotten."""
         ends_s, arrivals_s, deadlines_s = self._rearranged(daemon_keys, node_ids)
         is_missing = presence == Presence.MISSING.value

@@ -39,8 +39,8 @@ def steps_of(needs: Needs, machine: Machine) -> Steps:
     if machine.is_by_pod:
         kept = peak = (0,) * len(machine.resources)
         for step in steps:
-            running = tuple(map(add, kept, step.amounts))
-            peak = tuple(map(max, peak, running))
+            running = tuple(map(add, kept, step.amounts, strict=False))
+            peak = tuple(map(max, peak, running, strict=False))
             kept = kept if step.ends else running
         steps = [Step(peak)]
     return tuple(step for step in steps if any(step.amounts))
@@ -65,7 +65,9 @@ def admitted(machine: Machine, free: Table, steps: Steps) -> Table | None:
             if len(zones) > 1:
                 spanned.update((index, zone) for zone in zones)
                 if machine.resources[index] == "cpu":
-                    order = _packed(zones, list(map(add, left[index], reusable[index])), machine.sizes[index])
+                    order = _packed(
+                        zones, list(map(add, left[index], reusable[index], strict=False)), machine.sizes[index]
+                    )
             taken = _take(amount, order, reusable[index])
             taken += _take(amount - taken.total(), order, left[index])
             if step.ends:

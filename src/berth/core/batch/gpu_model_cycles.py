@@ -9,7 +9,6 @@ Only a summary of each failure is stored, because an attempt may be suspended fo
 
 import math
 from collections.abc import Callable, Hashable, Sequence
-from typing import TypeVar
 
 from berth.core.batch.quotas.limits import QuotaChecks, quota_rejection_of
 from berth.core.batch.quotas.quotas import Unit, quotas_of
@@ -21,8 +20,6 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.attempt import Attempt, Unfit
 from berth.core.scheduling.core_state import CoreState
-
-T = TypeVar("T")
 
 
 class GpuModelCycles:
@@ -40,7 +37,7 @@ class GpuModelCycles:
         self._waiting = waiting
         self._synced_state: object = None
 
-    def run(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
+    def run[T](self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
         """Call *cycle*, which runs one scheduling cycle for the job of *attempt*, per GPU model until the job fits.
 
         Only the models that the job's quota allows, possibly after a preemption, are tried. Returns the first outcome

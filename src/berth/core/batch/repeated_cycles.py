@@ -7,7 +7,6 @@ If a guaranteed job has found no victims for long, all its cycles run once more,
 """
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from berth.core.batch.gpu_model_cycles import GpuModelCycles
 from berth.core.batch.quotas.quotas import quotas_of
@@ -16,8 +15,6 @@ from berth.core.batch.reservations.starvation.reservations import StarvationRese
 from berth.core.batch.waiting.relocation_timer import RelocationTimer
 from berth.core.scheduling.attempt import Attempt, Unfit
 from berth.core.scheduling.core_state import CoreState
-
-T = TypeVar("T")
 
 
 class RepeatedCycles:
@@ -33,7 +30,7 @@ class RepeatedCycles:
         self._starvation = starvation
         self._timer = timer
 
-    def run(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
+    def run[T](self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
         if not attempt.may_relocate:  # otherwise the attempt was suspended in its last cycles
             outcome = self._run_with_bypass(attempt, cycle, unfit)
             failure = unfit(outcome)
@@ -45,7 +42,7 @@ class RepeatedCycles:
         with self._core.cluster.preemptions.relocating():
             return self._run_with_bypass(attempt, cycle, unfit)
 
-    def _run_with_bypass(
+    def _run_with_bypass[T](
         self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]
     ) -> T:
         if not self._reservations:
@@ -53,7 +50,7 @@ class RepeatedCycles:
         with self._reservations.opening():
             return self._run_twice(attempt, cycle, unfit)
 
-    def _run_twice(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
+    def _run_twice[T](self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
         if attempt.bypassed_reservations:  # the attempt was suspended in its second cycle
             self._reservations.allow_bypass(attempt.bypassed_reservations)
         outcome = self._run_per_model(attempt, cycle, unfit)
@@ -66,5 +63,7 @@ class RepeatedCycles:
                 outcome = self._run_per_model(attempt, cycle, unfit)
         return outcome
 
-    def _run_per_model(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
+    def _run_per_model[T](
+        self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]
+    ) -> T:
         return self._models.run(attempt, cycle, unfit) if self._quotas.models else cycle(attempt)

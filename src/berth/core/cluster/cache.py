@@ -8,7 +8,7 @@ Source: k8s pkg/scheduler/backend/cache/cache.go.
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, cast
 
 from berth.api.log_record import muted
 from berth.api.meta import NodeName, PodKey, PodUid
@@ -36,8 +36,6 @@ from berth.core.cluster.stores.objects import Objects, ObjectWaits
 from berth.core.cluster.table.nodes import NodeTable
 
 __all__ = ["CacheError", "Cluster", "PlacedPod"]
-
-T = TypeVar("T")
 
 
 class CacheError(Exception):
@@ -74,7 +72,7 @@ class PodEventHandler(Protocol):
 class Supposition:
     """Makes further changes within a `Cluster.suppose` block. They are undone when the block ends."""
 
-    def __init__(self, cluster: "Cluster", undo: ExitStack) -> None:
+    def __init__(self, cluster: Cluster, undo: ExitStack) -> None:
         self._cluster = cluster
         self._undo = undo
 
@@ -158,7 +156,7 @@ class Cluster:
         self.watch_version = 0
         self._attached: dict[object, Any] = {}
 
-    def attached(self, kind: "Callable[[Cluster], T]") -> T:
+    def attached[T](self, kind: Callable[[Cluster], T]) -> T:
         """Return the one instance of `kind(cluster)` that belongs to this cache, creating it on first use.
 
         Plugins are recreated when the configuration is reloaded, so they keep state here that must outlive a reload.

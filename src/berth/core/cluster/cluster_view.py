@@ -5,7 +5,7 @@ what would happen without some pods, such code uses `DryRunScheduler.suppose`.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from berth.api.meta import NodeName, PodKey, PodUid
 from berth.api.node import Node
@@ -21,8 +21,6 @@ from berth.core.cluster.stores.device_claims import DeviceClaims
 from berth.core.cluster.stores.device_classes import DeviceClasses
 from berth.core.cluster.stores.objects import Objects
 from berth.core.cluster.table.nodes import NodeTable
-
-T = TypeVar("T")
 
 
 class NominationsView(Protocol):
@@ -91,7 +89,7 @@ class ClusterView(Protocol):
     @property
     def rules(self) -> RequestRules: ...
 
-    def attached(self, kind: Callable[[Any], T]) -> T: ...
+    def attached[T](self, kind: Callable[[Any], T]) -> T: ...
 
     def info(self, pod: Pod) -> PodInfo: ...
 

@@ -4,16 +4,13 @@ Thousands of nodes have only a few distinct zones and sets of taints. So a rule 
 """
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import Final, Generic, Self, TypeVar
+from typing import Final, Self
 
 import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
 from berth.api.number_parsing import parse_int64
-
-V = TypeVar("V", bound=Hashable)
-T = TypeVar("T", bound=np.generic)
 
 Rows = NDArray[np.intp]  # shape (n,): indices of rows of the node table
 Indices = NDArray[np.intp]  # shape (n,): indices into any other array
@@ -25,7 +22,7 @@ ABSENT: Final = 0  # the code of rows without a value, such as nodes that lack a
 _SLACK: Final = 1024  # unused values that may pile up, so that small clusters seldom renumber their codes
 
 
-def distinct(values: NDArray[T]) -> NDArray[T]:
+def distinct[T: np.generic](values: NDArray[T]) -> NDArray[T]:
     """Return the distinct values of an array, ascending.
 
     The counts are requested only because `np.unique` otherwise imports `numpy.ma`, which costs 60 ms and 10 MiB.
@@ -34,7 +31,7 @@ def distinct(values: NDArray[T]) -> NDArray[T]:
     return found
 
 
-class CodedColumn(Generic[V]):
+class CodedColumn[V: Hashable]:
     """One attribute of all nodes, such as the zone, stored as a dictionary-encoded array.
 
     Each node holds a code, which is an index into the list of distinct values.
@@ -160,14 +157,14 @@ def is_prefix(rows: Rows) -> bool:
     return len(rows) > 0 and rows.item(-1) == len(rows) - 1
 
 
-def read_only(array: NDArray[T]) -> NDArray[T]:
+def read_only[T: np.generic](array: NDArray[T]) -> NDArray[T]:
     """A read-only view of *array*. Later changes of *array* show in the view."""
     view = array.view()
     view.flags.writeable = False
     return view
 
 
-def grown(array: NDArray[T], capacity: int) -> NDArray[T]:
+def grown[T: np.generic](array: NDArray[T], capacity: int) -> NDArray[T]:
     """A copy of *array* with its last axis lengthened to *capacity*, zeros at the end."""
     wider = np.zeros((*array.shape[:-1], capacity), dtype=array.dtype)
     wider[..., : array.shape[-1]] = array

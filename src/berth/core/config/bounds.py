@@ -3,8 +3,6 @@
 Source: k8s pkg/scheduler/apis/config/validation.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

@@ -6,11 +6,9 @@ that is null or has the wrong type gets its default, so that all other fields ca
 Source: k8s apimachinery/pkg/runtime/serializer/json (strict decoding).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import UNSET, inspect
@@ -19,8 +17,6 @@ from berth.api.durations import Duration
 from berth.api.yaml_scalars import LETTERS
 from berth.core.config.field_errors import Fault, FaultKind, closest, invalid
 from berth.core.config.types import PluginSet
-
-T = TypeVar("T", bound=msgspec.Struct)
 
 
 class StrictDecoder:
@@ -36,7 +32,7 @@ class StrictDecoder:
         self._extension_points = extension_points
         self._unknown_fields = unknown_fields
 
-    def decode(self, value: Any, cls: type[T]) -> T:
+    def decode[T: msgspec.Struct](self, value: Any, cls: type[T]) -> T:
         """Decode *value* as *cls*, whose fields must all have defaults. None counts as an empty object."""
         result = self._decode(value, _type_of(cls), "")
         return result if isinstance(result, cls) else cls()

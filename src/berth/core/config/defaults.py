@@ -3,10 +3,8 @@
 Source: k8s pkg/scheduler/apis/config/v1/defaults.go and default_plugins.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import fields, replace
 
@@ -42,8 +40,6 @@ CAPACITY_SHAPE = (UtilizationShapePoint(utilization=0, score=10), UtilizationSha
 FILTER_TIMEOUT = Duration.of_seconds(10)
 BINDING_TIMEOUT = Duration.of_seconds(600)
 EXTENDER_TIMEOUT = Duration.of_seconds(5)
-
-_S = TypeVar("_S", bound=ConfigStruct)
 
 
 def set_defaults(
@@ -166,7 +162,7 @@ def _default_timeouts(args: DynamicResourcesArgs, row: VersionRow, gates: Featur
     return args
 
 
-def _zeros_defaulted(given: _S, defaults: _S) -> _S:
+def _zeros_defaulted[S: ConfigStruct](given: S, defaults: S) -> S:
     """Replace empty strings, zero numbers and zero durations by their defaults. Booleans stay."""
     changes = {}
     for field in fields(given):

@@ -3,8 +3,6 @@
 The result reads back as the same configuration. multiPoint is not expanded. pluginConfig lists only enabled plugins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 The core never compares versions. ``config.versions`` and ``config.gates`` make these values at the start.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 from typing import Literal

@@ -5,8 +5,6 @@ command prints one line per error and exits 1. Each line contains upstream's own
 them.
 """
 
-from __future__ import annotations
-
 import enum
 import json
 from collections.abc import Iterable, Sequence

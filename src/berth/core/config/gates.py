@@ -4,8 +4,6 @@ One string may serve clusters of several versions. A gate that only another supp
 gate that no version knows is an error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 

@@ -4,8 +4,6 @@ The text is parsed, decoded strictly and defaulted. Then ``config.validation`` c
 decoded gets its default, so that one run reports all errors of a file. The commands apply flags before the validation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from operator import itemgetter
 from typing import Any

@@ -10,10 +10,7 @@ So another version is one more entry in `NEWEST_PATCHES`, and one more row for e
 """
 
 from collections.abc import Hashable, Sequence
-from typing import Final, TypeVar
-
-Name = TypeVar("Name", bound=Hashable)
-Value = TypeVar("Value")
+from typing import Final
 
 NEWEST_PATCHES: Final = {
     "1.34": 13,
@@ -41,7 +38,7 @@ def numbers_of(version: str) -> tuple[int, ...]:
     return tuple(int(part) for part in version.split("."))
 
 
-def in_force(version: str, rows: Sequence[tuple[Name, str, Value | None]]) -> dict[Name, Value]:
+def in_force[Name: Hashable, Value](version: str, rows: Sequence[tuple[Name, str, Value | None]]) -> dict[Name, Value]:
     """Return the values that hold in *version*, by name, in the order of their rows."""
     reached = [row for row in rows if numbers_of(row[1]) <= numbers_of(version)]
     latest = {name: since for name, since, _ in sorted(reached, key=lambda row: numbers_of(row[1]))}

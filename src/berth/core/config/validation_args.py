@@ -3,8 +3,6 @@
 Source: k8s pkg/scheduler/apis/config/validation/validation_pluginargs.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Any

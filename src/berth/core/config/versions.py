@@ -1,7 +1,5 @@
 """Collects all that depends on the version of Kubernetes into a `VersionRow`, and chooses the row for a cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

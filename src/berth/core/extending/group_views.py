@@ -1,7 +1,5 @@
 """Pod groups and their placements as a plugin sees them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import cached_property
 from typing import Final

@@ -11,7 +11,7 @@ import traceback
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from pathlib import PurePath
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from berth.api.meta import PodUid
 from berth.core.extending.plugin_base import Plugin, PluginLink
@@ -21,8 +21,6 @@ from berth.core.extending.views import Pod, UsageError, info_of, reads_of
 from berth.core.framework.circuit_breaker import CircuitBreaker
 from berth.core.framework.status import PluginError
 from berth.core.framework.user_plugin_messages import BackgroundCall, Limits
-
-T = TypeVar("T")
 
 _LOG = logging.getLogger(__name__)
 
@@ -86,7 +84,7 @@ class Guard:
         now_s = self._link.clock()
         return any(each.remaining_s(now_s) for series in self._series.values() for each in series.values())
 
-    def call(self, point: str, pod: Pod, work: Callable[[], T], neutral: T) -> T:
+    def call[T](self, point: str, pod: Pod, work: Callable[[], T], neutral: T) -> T:
         """Run *work* and return its result. After an error that does not fail the pod, return *neutral*.
 
         Raises:
@@ -105,7 +103,7 @@ class Guard:
             if point in _REJECTING_POINTS and len(link.reads) < MOST_READS:
                 link.reads |= reads_of(pod)
 
-    def _call(self, point: str, pod: Pod, work: Callable[[], T], neutral: T) -> T:
+    def _call[T](self, point: str, pod: Pod, work: Callable[[], T], neutral: T) -> T:
         start_s = self._link.stopwatch()
         try:
             result: T = self._limits.call(work)
@@ -117,7 +115,7 @@ class Guard:
             self._was_slow(point, duration_s)
         return result
 
-    def _call_in_dry_run(self, work: Callable[[], T], neutral: T) -> T:
+    def _call_in_dry_run[T](self, work: Callable[[], T], neutral: T) -> T:
         """Run *work* in a dry run, as for `berth explain`. Errors do not count toward suspending the plugin."""
         try:
             result: T = self._limits.call(work)
@@ -127,7 +125,7 @@ class Guard:
             raise PluginError(fault_message(fault, self._cls.__module__)) from None
         return result
 
-    async def call_in_background(
+    async def call_in_background[T](
         self, point: str, pod: Pod, work: Callable[[], Any], check: Callable[[Any], T], neutral: T
     ) -> T:
         """Like `call`, for code that may wait. *check* converts its answer."""

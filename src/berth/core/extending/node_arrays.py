@@ -285,7 +285,7 @@ class Nodes:
         ]
         return np.array(sums, dtype=np.float64)
 
-    def cached(self, compute: Callable[["Nodes"], ArrayLike], version: object = None) -> NDArray[np.float64]:
+    def cached(self, compute: Callable[[Nodes], ArrayLike], version: object = None) -> NDArray[np.float64]:
         """The array `compute(self)` as float64. Its last axis has one item for each node.
 
         *compute* gets only the nodes that have changed, or whose pods have. With a new *version*, it gets all again. It

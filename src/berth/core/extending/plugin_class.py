@@ -2,6 +2,7 @@
 
 import inspect
 import sys
+from annotationlib import Format, get_annotations
 from collections.abc import Iterator
 from functools import partial
 from typing import Any, Final, get_args, get_type_hints
@@ -197,10 +198,11 @@ def _args_type(cls: type) -> Any:
 
     Only this annotation is evaluated. Others may name types that exist only for a type checker.
     """
-    owner = next(base for base in cls.__mro__ if "args" in inspect.get_annotations(base))
+    annotations = {base: get_annotations(base, format=Format.FORWARDREF) for base in cls.__mro__}
+    owner = next(base for base in cls.__mro__ if "args" in annotations[base])
     if owner is Plugin:
         return None
-    holder = type("Holder", (), {"__annotations__": {"args": inspect.get_annotations(owner)["args"]}})
+    holder = type("Holder", (), {"__annotations__": {"args": annotations[owner]["args"]}})
     names = getattr(sys.modules.get(owner.__module__), "__dict__", {})
     try:
         found = get_type_hints(holder, names, dict(vars(owner)))["args"]
@@ -210,13 +212,18 @@ def _args_type(cls: type) -> Any:
     return found
 
 
+def _signature(method: Any) -> inspect.Signature:
+    """Return a signature, even if its annotations name types that exist only for a type checker."""
+    return inspect.signature(method, annotation_format=Format.FORWARDREF)
+
+
 def _method_faults(cls: type, defined: list[str]) -> Iterator[str]:
     for name in defined:
         _, *parameters = METHODS[name]
         method = getattr(cls, name)
         takes_self = not isinstance(inspect.getattr_static(cls, name), staticmethod | classmethod)
         try:
-            inspect.signature(method).bind(*["self"] * takes_self, *parameters)
+            _signature(method).bind(*["self"] * takes_self, *parameters)
         except TypeError:
             yield f"{name} must take ({', '.join(('self', *parameters))})"
         if inspect.iscoroutinefunction(method) and name not in _MAY_BE_ASYNC:
@@ -235,7 +242,7 @@ def _timer_faults(cls: type) -> Iterator[str]:
         if name in METHODS:
             yield f"{name} cannot be a timer: want a method of another name"
         try:
-            inspect.signature(getattr(cls, name)).bind("self")
+            _signature(getattr(cls, name)).bind("self")
         except TypeError:
             yield f"the timer {name} must take (self)"
 

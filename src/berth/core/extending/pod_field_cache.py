@@ -7,13 +7,11 @@ they are read, because a list that the plugin declares could miss one.
 from collections import Counter, OrderedDict
 from collections.abc import Iterable
 from hashlib import blake2b
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
 from berth.core.cluster.pods import PodInfo
-
-T = TypeVar("T")
 
 FieldPath = tuple[str, ...]
 """Attributes and keys that lead from a `PodInfo` to a value."""
@@ -22,7 +20,7 @@ _Key = tuple[tuple[FieldPath, ...], bytes]
 _encode = msgspec.msgpack.Encoder().encode
 
 
-class ByReads(Generic[T]):
+class ByReads[T]:
     """A cache whose keys are the fields of a pod that a plugin has read.
 
     Beyond *most* entries, the least recently used one is evicted. Values must be hashable and distinct.

@@ -6,14 +6,12 @@ The mark is a decorator, because older plugins may have a method or an attribute
 import inspect
 import math
 from collections.abc import Callable, Coroutine, Iterator
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from berth.core.extending.guard import Guard
 from berth.core.extending.plugin_base import PluginLink
 from berth.core.extending.views import UsageError
 from berth.core.framework.user_plugin_messages import NOT_RUN, TIMER, BackgroundCall, Limits
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _MARK: Final = "_berth_timer"
 _FIRST_RETRY_S: Final = 1.0  # doubles after each error, up to the interval
@@ -24,7 +22,9 @@ class _Mark(NamedTuple):
     wait_s: float
 
 
-def timer(interval_s: float | Callable[[Any], float], *, wait_s: float = 10.0) -> Callable[[F], F]:
+def timer[F: Callable[..., Any]](
+    interval_s: float | Callable[[Any], float], *, wait_s: float = 10.0
+) -> Callable[[F], F]:
     """A decorator for a method, plain or async, that Berth calls at once, and again *interval_s* after each call.
 
     Pods wait up to *wait_s* for its first result. *interval_s* may be a lambda that gets the plugin.

@@ -3,7 +3,7 @@
 Source: k8s pkg/scheduler/framework/cycle_state.go.
 """
 
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from berth.api.meta import PodKey
 from berth.api.pod import ExtraResources, Pod
@@ -11,12 +11,10 @@ from berth.core.framework.must_wait import Progress
 from berth.core.framework.status import PluginError
 from berth.core.framework.timing import PluginTimer
 
-T = TypeVar("T")
-
 NOT_FOUND: Final = 'reading "{}" from cycleState: not found'
 
 
-class StateKey(Generic[T]):
+class StateKey[T]:
     """The name and type of a value that a plugin keeps.
 
     Args:
@@ -68,7 +66,7 @@ class CycleState:
         self.pods_to_activate: dict[PodKey, Pod] = {}
         self.extra_resources: dict[str, ExtraResources] | None = None
 
-    def read(self, key: StateKey[T]) -> T:
+    def read[T](self, key: StateKey[T]) -> T:
         """Return the value under *key*.
 
         Raises:
@@ -80,16 +78,16 @@ class CycleState:
             raise PluginError(key.missing) from None
         return value
 
-    def get(self, key: StateKey[T]) -> T | None:
+    def get[T](self, key: StateKey[T]) -> T | None:
         value: T | None = self._values.get(key.name)
         return value
 
-    def write(self, key: StateKey[T], value: T) -> None:
+    def write[T](self, key: StateKey[T], value: T) -> None:
         self._values[key.name] = value
         if key.is_brief:
             self._brief.append(key)
 
-    def delete(self, key: StateKey[T]) -> None:
+    def delete[T](self, key: StateKey[T]) -> None:
         self._values.pop(key.name, None)
 
     def end_cycle(self) -> None:

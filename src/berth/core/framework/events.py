@@ -6,15 +6,13 @@ Source: k8s staging/src/k8s.io/kube-scheduler/framework/types.go, ``ClusterEvent
 import enum
 import logging
 from collections.abc import Callable, Collection, Hashable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
 from berth.core.cluster.pods import PodInfo
 
 _LOG = logging.getLogger(__name__)
-
-T = TypeVar("T")
 
 
 class Action(enum.IntFlag):
@@ -130,7 +128,7 @@ class ClusterEvent(msgspec.Struct, frozen=True):
     def is_wildcard(self) -> bool:
         return self.resource == Resource.WILDCARD and self.action == Action.ALL
 
-    def matches(self, incoming: "ClusterEvent") -> bool:
+    def matches(self, incoming: ClusterEvent) -> bool:
         """Return whether this registered event covers *incoming*. Upstream calls this ``MatchClusterEvents``."""
         if self.is_wildcard:
             return True
@@ -193,7 +191,7 @@ class Topic(msgspec.Struct, frozen=True, eq=False):
         return _or_all_keys(self.of_pod, pod)
 
 
-def _or_all_keys(find_keys: Callable[..., T], *arguments: Any) -> T | None:
+def _or_all_keys[T](find_keys: Callable[..., T], *arguments: Any) -> T | None:
     try:
         return find_keys(*arguments)
     except HintError:  # the hint hits the same error, and reports it

@@ -338,7 +338,7 @@ class CountedReason(str):
     without_counts: str
 
     @classmethod
-    def of(cls, text: str, without_counts: str, scheduled: int) -> "CountedReason":
+    def of(cls, text: str, without_counts: str, scheduled: int) -> CountedReason:
         reason = cls(text)
         reason.without_counts = without_counts
         reason.scheduled = scheduled

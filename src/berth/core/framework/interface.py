@@ -249,7 +249,7 @@ class NodeStatuses(Protocol):
     def cache_message(self, key: Hashable, message: str) -> None:
         """Cache a message for equal pods. It may depend only on *key*, the nodes and their pods."""
 
-    def with_new_pre_filter(self) -> "NodeStatuses":
+    def with_new_pre_filter(self) -> NodeStatuses:
         """Return the same rejections, but for what-ifs that also see the pods which the caller has hidden since."""
 
     def what_if(self, rows: Rows, pods: MovablePods) -> WhatIfFilters:

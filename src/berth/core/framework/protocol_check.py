@@ -5,13 +5,12 @@ Building a profile asks this hundreds of times. `isinstance` looks each member u
 
 from collections.abc import Callable
 from functools import cache
-from typing import Final, TypeGuard, TypeVar, cast, get_protocol_members
+from typing import Final, TypeGuard, cast, get_protocol_members
 
-_P = TypeVar("_P")
 _MISSING: Final = object()
 
 
-def implements(plugin: object, protocol: Callable[..., _P]) -> TypeGuard[_P]:
+def implements[P](plugin: object, protocol: Callable[..., P]) -> TypeGuard[P]:
     """Return whether a plugin has all members of a protocol. A method that is set to None is missing."""
     methods, attributes = _members(protocol)
     for name in methods:

@@ -8,7 +8,7 @@ Source: k8s pkg/scheduler/framework/runtime/framework.go.
 
 import logging
 from collections.abc import Callable
-from typing import Final, ParamSpec
+from typing import Final
 
 import msgspec
 
@@ -29,8 +29,6 @@ from berth.core.framework.status import (
     unschedulable,
 )
 from berth.core.framework.timing import timed, timed_wait
-
-A = ParamSpec("A")
 
 _LOG = logging.getLogger(__name__)
 
@@ -57,7 +55,7 @@ class PreFilterOutcome(msgspec.Struct, frozen=True):
     rejecting_plugins: frozenset[str] = frozenset()
 
 
-def guarded(method: Callable[A, Status], *args: A.args, **kwargs: A.kwargs) -> Status:
+def guarded[**A](method: Callable[A, Status], *args: A.args, **kwargs: A.kwargs) -> Status:
     """Call a plugin's method. An exception becomes an error status."""
     try:
         return method(*args, **kwargs)

@@ -67,7 +67,7 @@ class Status(msgspec.Struct, frozen=True):
     def message(self) -> str:
         return ", ".join(self.reasons)
 
-    def by(self, plugin: str) -> "Status":
+    def by(self, plugin: str) -> Status:
         """Return a copy that names *plugin* as its source."""
         return replace(self, plugin=plugin)
 

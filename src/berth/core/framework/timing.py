@@ -5,18 +5,13 @@ A sampled cycle has a timer in its `CycleState`. Any other cycle only pays one c
 Source: k8s pkg/scheduler/framework/runtime/framework.go, ``ShouldRecordPluginMetrics``.
 """
 
-from __future__ import annotations  # annotations of the closures would be evaluated for each call
-
 from collections.abc import Awaitable, Callable
-from typing import Any, Final, ParamSpec, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from berth.core.framework.status import Code, Status
 
 _SUCCESS: Final = Code.SUCCESS.label
 _ERROR: Final = Code.ERROR.label
-
-A = ParamSpec("A")
-R = TypeVar("R")
 
 
 class PluginTimer(Protocol):
@@ -32,7 +27,7 @@ class PluginTimer(Protocol):
         """Record one call of a plugin at *point*, such as ``Filter``. *status* is the label of the result's code."""
 
 
-def timed(timer: PluginTimer, point: str, plugin: str, call: Callable[A, R]) -> Callable[A, R]:
+def timed[**A, R](timer: PluginTimer, point: str, plugin: str, call: Callable[A, R]) -> Callable[A, R]:
     """Wrap *call*, which calls *plugin*, so that *timer* receives its duration."""
 
     def timed_call(*args: A.args, **kwargs: A.kwargs) -> R:
@@ -48,7 +43,7 @@ def timed(timer: PluginTimer, point: str, plugin: str, call: Callable[A, R]) -> 
     return timed_call
 
 
-def timed_wait(
+def timed_wait[**A, R](
     timer: PluginTimer, point: str, plugin: str, call: Callable[A, Awaitable[R]]
 ) -> Callable[A, Awaitable[R]]:
     """Like `timed`, for an asynchronous call."""

@@ -52,7 +52,7 @@ class Disks(msgspec.Struct, frozen=True):
     named: frozenset[_Identity]
     written: frozenset[_Identity]
 
-    def conflict_with(self, other: "Disks") -> bool:
+    def conflict_with(self, other: Disks) -> bool:
         """True if both pods name the same disk and cannot share it on one node."""
         return not (self.written.isdisjoint(other.named) and self.named.isdisjoint(other.written))
 

@@ -6,8 +6,6 @@ its rejecting plugins.
 Source: k8s pkg/scheduler/framework/types.go, ``QueuedPodInfo``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from hashlib import blake2b

@@ -8,24 +8,21 @@ Source: k8s pkg/scheduler/backend/heap/heap.go.
 
 from collections.abc import Callable, Hashable, Iterator
 from heapq import heapify, heappop, heappush
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import msgspec
-
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 
 _MIN_DEAD: Final = 32  # fewer dead items than this are never worth a clean-up
 
 
-class _Slot(msgspec.Struct, Generic[K, V]):
+class _Slot[K: Hashable, V](msgspec.Struct):
     key: K
     item: V
     order: Any
     alive: bool = True
 
 
-class KeyedHeap(Generic[K, V]):
+class KeyedHeap[K: Hashable, V]:
     """A heap of items with unique keys. The item with the least order leaves first."""
 
     __slots__ = ("_arrivals", "_heap", "_slots")

@@ -1,7 +1,7 @@
 """The interface through which the scheduling loop calls quotas, fair sharing and reservations in ``core/batch/``."""
 
 from collections.abc import Callable, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from berth.api.meta import PodUid
 from berth.core.cluster.jobs.group import Group
@@ -15,8 +15,6 @@ from berth.core.search.condition_reasons import ConditionReason, Rejected
 from berth.core.search.failure import Failure
 from berth.core.search.gangs.cycle_types import RootDecision
 
-T = TypeVar("T")
-
 
 class BatchHooks(QueueHooks, Protocol):
     """The callbacks that let batch scheduling (quotas, fair sharing, reservations) take part in each attempt.
@@ -27,7 +25,7 @@ class BatchHooks(QueueHooks, Protocol):
     def attempt_begins(self, entry: QueueEntry) -> None:
         """Let a single pod use the reservations that it is entitled to. For a gang, the queue's pop does that."""
 
-    def run_cycles(self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
+    def run_cycles[T](self, attempt: Attempt, cycle: Callable[[Attempt], T], unfit: Callable[[T], Unfit | None]) -> T:
         """Call *cycle*, which runs one scheduling cycle for the attempt's pod or gang, and return its outcome.
 
         Without quotas, *cycle* is called once. With quotas, a pod or gang that does not fit may get further cycles: one

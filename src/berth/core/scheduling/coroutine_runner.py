@@ -5,14 +5,12 @@ event resolves. It can also await a timer or another task. Coroutines run only i
 `Scheduler.handle`, and never in the middle of an event or a scheduling cycle.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections import deque
 from collections.abc import Coroutine, Generator
 from itertools import count
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from berth.core.framework.user_plugin_messages import BackgroundCall
 from berth.core.messages.core_events import Answered
@@ -29,14 +27,12 @@ from berth.core.queueing.heap import KeyedHeap
 
 _LOG = logging.getLogger(__name__)
 
-T = TypeVar("T")
-
 
 class _Cancelled(BaseException):
     """Thrown into a coroutine to cancel it. It is not an `Exception`, which the wrappers of plugins would catch."""
 
 
-class Future(Generic[T]):
+class Future[T]:
     """The eventual result of a request, timer or task. At most one task may await it, and only `Tasks` resolves it."""
 
     result: T
@@ -54,7 +50,7 @@ class Future(Generic[T]):
         return self.result
 
 
-class Task(Future[T | None]):
+class Task[T](Future[T | None]):
     """A running coroutine. If it is cancelled, its result is None."""
 
     awaited: Future[Any] | None = None
@@ -93,7 +89,7 @@ class Tasks:
     def clock(self) -> float:
         return self.now_s
 
-    def start(self, coroutine: Coroutine[Any, Any, T], *, is_binding: bool = False) -> Task[T]:
+    def start[T](self, coroutine: Coroutine[Any, Any, T], *, is_binding: bool = False) -> Task[T]:
         task = Task(coroutine, is_binding=is_binding)
         self._ready.append(task)
         return task
@@ -152,7 +148,7 @@ class Tasks:
         self._timers.remove(timer)
         self.resolve(timer, None)
 
-    def resolve(self, future: Future[T], result: T) -> None:
+    def resolve[T](self, future: Future[T], result: T) -> None:
         future.is_done = True
         future.result = result
         if future.waiter is not None:

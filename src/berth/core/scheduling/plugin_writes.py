@@ -20,7 +20,7 @@ from berth.api.storage import PersistentVolume, PersistentVolumeClaim
 from berth.api.volcano import ADMITTED_ANNOTATION
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.stores.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD, RESOURCE_CLAIM
-from berth.core.cluster.stores.objects import K, Kind
+from berth.core.cluster.stores.objects import ApiObject, Kind
 from berth.core.framework.handle import BindingRefusedError, WriteConflictError, WriteError
 from berth.core.framework.status import SUCCESS, Code, NodeChangedStatus, Status, error
 from berth.core.framework.user_plugin_messages import BackgroundCall, Notice
@@ -129,7 +129,7 @@ class PluginWrites:
         has_conditions = bool(device.binding_conditions)
         self._observer.device_waited(pod.spec.scheduler_name, device.driver, status, seconds, has_conditions)
 
-    async def _patch(self, kind: Kind[K], before: K, patch: dict[str, Any], subresource: str = "") -> K:
+    async def _patch[K: ApiObject](self, kind: Kind[K], before: K, patch: dict[str, Any], subresource: str = "") -> K:
         return cast("K", _checked(await self._tasks.write(PatchObject(kind, before.metadata, patch, subresource))))
 
     async def _patch_any_version(self, kind: Kind[Any], metadata: ObjectMeta, status: dict[str, Any]) -> None:

@@ -58,7 +58,7 @@ class Profiles:
         self.proposal: Proposal | None = None
         self._subscriptions.update(self.plugins_in_use())
 
-    def propose(self, config: KubeSchedulerConfiguration, registry: PluginRegistry) -> Generator[None, None, None]:
+    def propose(self, config: KubeSchedulerConfiguration, registry: PluginRegistry) -> Generator[None]:
         """Build the profiles of a reloaded *config*, and store them in `proposal` until `accept` activates them.
 
         The generator yields often, so that scheduling can continue between its steps. Within a profile, a plugin with

@@ -35,7 +35,7 @@ class Reconfiguration:
         self._core = core
         self._on_swap = on_swap
         self._placements = bindings.running
-        self.steps: Generator[None, None, None] | None = None
+        self.steps: Generator[None] | None = None
 
     def handle(self, event: ConfigEvent) -> None:
         match event:
@@ -70,7 +70,7 @@ class Reconfiguration:
         switch_groups(core.cluster, profiles, core.features)
         self.steps = self._reevaluate_pods()
 
-    def _reevaluate_pods(self) -> Generator[None, None, None]:
+    def _reevaluate_pods(self) -> Generator[None]:
         self.retire_plugins()
         yield
         pending = self._core.cluster.unscheduled

@@ -51,12 +51,12 @@ class Failure(msgspec.Struct, frozen=True):
         """The reason in the pod's condition."""
         return self.rejection.name if self.status.rejected else "SchedulerError"
 
-    def with_remark(self, remark: str) -> "Failure":
+    def with_remark(self, remark: str) -> Failure:
         """Return a copy whose status message ends with *remark*, formatted as a sentence."""
         message = with_sentence(self.status.message, remark)
         return replace(self, status=Status(self.status.code, (message,)))
 
-    def with_reason(self, reason: ConditionReason) -> "Failure":
+    def with_reason(self, reason: ConditionReason) -> Failure:
         if reason is self.rejection:
             return self
         message = f"{self.status.message.removesuffix('.')}. {reason.remark}" if reason.remark else self.status.message

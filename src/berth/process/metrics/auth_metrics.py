@@ -4,8 +4,6 @@ Source: k8s apiserver pkg/endpoints/filters/metrics.go; pkg/authentication/authe
 pkg/authorization/authorizerfactory/metrics.go.
 """
 
-from __future__ import annotations
-
 from berth.process.metrics import buckets
 from berth.process.metrics.instruments import MetricRegistry
 

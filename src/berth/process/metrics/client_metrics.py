@@ -3,8 +3,6 @@
 Source: k8s component-base metrics/prometheus/restclient/metrics.go and metrics/prometheus/clientgo/leaderelection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Final
 

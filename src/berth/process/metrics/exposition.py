@@ -7,8 +7,6 @@ Gauges are updated on the event loop's thread. The text, some hundred kilobytes,
 a scrape does not delay scheduling.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 from collections.abc import Awaitable, Callable, Iterable, Iterator

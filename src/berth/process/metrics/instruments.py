@@ -5,14 +5,12 @@ Only the event loop's thread writes. A scrape reads from another thread, so it m
 observation behind its buckets.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping
 from enum import Enum
 from functools import lru_cache
-from typing import Any, ClassVar, Generic, TypeAlias, TypeVar
+from typing import Any, ClassVar
 
 import msgspec
 from prometheus_client.metrics_core import Metric
@@ -120,8 +118,7 @@ def _bound_texts(bounds: tuple[float, ...]) -> tuple[str, ...]:
     return (*(repr(float(bound)).removesuffix(".0") for bound in bounds), "+Inf")
 
 
-AnInstrument = TypeVar("AnInstrument", bound=Instrument)
-Labels: TypeAlias = tuple[str, ...]
+type Labels = tuple[str, ...]
 
 
 class Description(msgspec.Struct, frozen=True):
@@ -132,7 +129,7 @@ class Description(msgspec.Struct, frozen=True):
     labels: Labels = ()
 
 
-class Family(dict[Labels, AnInstrument], Generic[AnInstrument]):
+class Family[AnInstrument: Instrument](dict[Labels, AnInstrument]):
     """The instruments of one metric, by label values. An instrument is made on first use.
 
     With an allow-list, several keys may share an instrument.
@@ -271,7 +268,9 @@ class MetricRegistry:
     def _allowed(self, about: Description) -> tuple[frozenset[str] | None, ...]:
         return tuple(self._allowed_labels.get((about.name, label)) for label in about.labels)
 
-    def _add(self, family: Family[AnInstrument], stability: Stability, *, hidden: bool) -> Family[AnInstrument]:
+    def _add[AnInstrument: Instrument](
+        self, family: Family[AnInstrument], stability: Stability, *, hidden: bool
+    ) -> Family[AnInstrument]:
         name = family.about.name
         if name in self.families:
             raise ValueError(f"metric {name} is registered already")

@@ -6,8 +6,6 @@ loop in between, so that a scrape of a large cluster does not delay scheduling.
 Source: k8s pkg/scheduler/metrics/resources/resources.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable
 from functools import lru_cache

@@ -3,8 +3,6 @@
 Source: k8s component-base version/, featuregate and metrics; the names under ``process_`` are Prometheus' own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import platform

@@ -6,8 +6,6 @@ implement it in `SchedulerMetrics`. Then run ``make reference``.
 Source: k8s pkg/scheduler/metrics/metrics.go.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable, Iterable, Mapping

@@ -4,18 +4,16 @@ The code declares and writes each metric with the labels of the newest version. 
 `berth.core.config.version_tables` say what another version shows of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Final, Generic
+from typing import Final
 
 from berth.core.config.versions import MetricForms
 from berth.process.metrics.instruments import (
-    AnInstrument,
     Counter,
     Family,
     Gauge,
     Histogram,
+    Instrument,
     Labels,
     MetricRegistry,
     Stability,
@@ -24,7 +22,7 @@ from berth.process.metrics.instruments import (
 _RENAMED_LABELS: Final = {"type": "entity"}
 
 
-class _WithOlderLabels(dict[Labels, AnInstrument], Generic[AnInstrument]):
+class _WithOlderLabels[AnInstrument: Instrument](dict[Labels, AnInstrument]):
     """The instruments of a family by the values of the *newest* labels, of which the family has only some."""
 
     def __init__(self, family: Family[AnInstrument], newest: Labels) -> None:

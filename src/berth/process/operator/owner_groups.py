@@ -60,7 +60,7 @@ class OwnerGroupWriter(Writer[Owner]):
                 await self._session.request("PATCH", path, msgspec.json.encode(body), content_type=MERGE_PATCH)
             else:
                 await self._session.request("POST", path.rpartition("/")[0], msgspec.json.encode(body))
-        except (AlreadyExistsError, NotFoundError):
+        except AlreadyExistsError, NotFoundError:
             _LOG.log(V2, "%s has changed; waiting for its new version", path)
         else:
             _LOG.log(V2, "%s follows the %s %s", path, self._kind, owner.metadata.name)

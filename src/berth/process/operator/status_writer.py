@@ -6,7 +6,7 @@ A patch names the version of the object that it is based on. So two operators ma
 import asyncio
 import logging
 from abc import abstractmethod
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -30,11 +30,7 @@ class _Observed(Protocol):
     def status(self) -> Any: ...
 
 
-T = TypeVar("T", bound=_Observed)
-P = TypeVar("P", bound=KubeObject)
-
-
-class StatusWriter(Writer[T]):
+class StatusWriter[T: _Observed](Writer[T]):
     """Writes the status of the objects of one kind."""
 
     @abstractmethod
@@ -69,7 +65,7 @@ class StatusWriter(Writer[T]):
             _LOG.log(V2, "%s is %s", path, msgspec.json.encode(status).decode())
 
 
-class GroupWriter(StatusWriter[T], Generic[T, P]):
+class GroupWriter[T: _Observed, P: KubeObject](StatusWriter[T]):
     """A writer for PodGroups. It is the handler of a `Reflector` of pods."""
 
     def __init__(self, session: Api, tasks: asyncio.TaskGroup, clock: Clock = SYSTEM_CLOCK) -> None:

@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from abc import ABC, abstractmethod
-from typing import ClassVar, Final, Generic, TypeVar
+from typing import ClassVar, Final
 
 from berth.kube.clock import SYSTEM_CLOCK, Backoff, Clock
 from berth.kube.errors import KubeError
@@ -15,10 +15,8 @@ _LOG = logging.getLogger(__name__)
 
 _SETTLE_S: Final = 0.2  # changes within this time become one write
 
-T = TypeVar("T")
 
-
-class Writer(ABC, Generic[T]):
+class Writer[T](ABC):
     """Writes for each changed object in a task of its own, so that a slow request delays no other.
 
     Attributes:

@@ -2,9 +2,7 @@
 
 import asyncio
 from collections.abc import Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 async def end(*tasks: asyncio.Task[Any]) -> None:
@@ -21,7 +19,7 @@ async def run_together(*works: Coroutine[Any, Any, None]) -> None:
             group.create_task(work)
 
 
-async def unless(stop: asyncio.Event, work: Coroutine[Any, Any, T]) -> T | None:
+async def unless[T](stop: asyncio.Event, work: Coroutine[Any, Any, T]) -> T | None:
     """Await *work* and return its result. If *stop* is set first, cancel the work and return None."""
     doing = asyncio.create_task(work)
     stopping = asyncio.create_task(stop.wait())

@@ -4,8 +4,6 @@ An object is left out if it cannot be decoded, or if a handler raises. Its next 
 limited to some lines a minute, so that users cannot flood it with bad objects.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from pathlib import PurePath

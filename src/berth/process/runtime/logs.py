@@ -6,8 +6,6 @@ the verbosity. `berth.core.log_lines` defines the levels and the pairs.
 Source: k8s component-base logs/; klog.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import logging
 import os

@@ -22,7 +22,7 @@ from berth.kube.namespace_list import (
     list_name,
     lists_path,
 )
-from berth.kube.reflector import ListWatch, Reflector, T
+from berth.kube.reflector import KubeObject, ListWatch, Reflector
 from berth.kube.session import Api
 from berth.kube.transport import MERGE_PATCH
 from berth.process.runtime.asyncio_tasks import end
@@ -104,7 +104,7 @@ class NamespaceListWriter:
                 await self._wait_for_change(None)
             await end(*watches)
 
-    def _reflector(self, resource: ListWatch[T]) -> Reflector[T]:
+    def _reflector[T: KubeObject](self, resource: ListWatch[T]) -> Reflector[T]:
         return Reflector(
             self._session,
             resource,

@@ -110,7 +110,7 @@ class PluginHost:
         finally:
             thread.break_off()
 
-    async def _start(self, thread: "_PluginThread") -> asyncio.Future[Any]:
+    async def _start(self, thread: _PluginThread) -> asyncio.Future[Any]:
         await self._threads.acquire()
         ended = asyncio.wrap_future(thread.result)
         ended.add_done_callback(lambda _: self._threads.release())
@@ -121,7 +121,7 @@ class PluginHost:
         return ended
 
     @staticmethod
-    async def _is_busy(thread: "_PluginThread", ended: asyncio.Future[Any], call: BackgroundCall, for_s: float) -> bool:
+    async def _is_busy(thread: _PluginThread, ended: asyncio.Future[Any], call: BackgroundCall, for_s: float) -> bool:
         """Watch a thread for *for_s* seconds, and return True if it is still computing.
 
         Raises `BrokenOff` if it has computed too long.

@@ -232,7 +232,7 @@ class Process:
         return self._dispatcher.backlog >= _BUSY
 
 
-def _recent_decisions(clock: Clock) -> "RecentDecisions":
+def _recent_decisions(clock: Clock) -> RecentDecisions:
     from berth.process.runtime.recent_decisions import RecentDecisions  # noqa: PLC0415 - most processes serve no web page
 
     return RecentDecisions(clock)

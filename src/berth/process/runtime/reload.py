@@ -15,7 +15,7 @@ import threading
 import traceback
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -37,7 +37,6 @@ from berth.process.runtime.scheduler_loop import BURST_S, SchedulerLoop
 
 _LOG = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 LOAD_TIMEOUT_S: Final = 30.0  # enough to import large libraries; an import that hangs must not block later reloads
 RETRY_S: Final = 30.0  # after a failed list, whose cause, such as a missing permission, needs a manual fix
@@ -144,7 +143,7 @@ def as_config_error(error: BaseException) -> ConfigError:
     return ConfigError([other("", f"{type(error).__name__}: {error}")])
 
 
-async def in_thread(load: Callable[[], T]) -> T:
+async def in_thread[T](load: Callable[[], T]) -> T:
     """Run *load* in a thread that cannot delay the end of the process: the import of a plugin may never return."""
     result: Future[T] = Future()
     result.set_running_or_notify_cancel()

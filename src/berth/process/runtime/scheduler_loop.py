@@ -121,7 +121,7 @@ class SchedulerLoop:
         while (any(scheduler.counts().running.values()) or scheduler.has_placeholders) and not self._has_ended:
             await self._clock.sleep(_DRAIN_POLL_S)
 
-    async def _extender_client(self) -> "ExtenderClient":
+    async def _extender_client(self) -> ExtenderClient:
         if self._extenders is None:  # after a reload, importing aiohttp would stop the event loop for 0.1 s or more
             module = await asyncio.to_thread(import_module, _EXTENDER_CLIENT)
             self._extenders = self._extenders or module.ExtenderClient(self._writes.is_leader)

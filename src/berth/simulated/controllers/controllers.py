@@ -3,8 +3,6 @@
 Reads no clock and does no I/O. The caller reports every change, including its own writes, and carries out the plans.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime

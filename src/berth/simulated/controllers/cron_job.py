@@ -5,8 +5,6 @@ Schedules are checked once a minute. Missed runs are not caught up.
 Source: k8s pkg/controller/cronjob/{cronjob_controllerv2,utils}.go; github.com/robfig/cron/v3/parser.go.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from functools import lru_cache
 from typing import Final

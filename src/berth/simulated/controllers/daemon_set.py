@@ -5,8 +5,6 @@ A rollout replaces up to `maxUnavailable` pods at a time. `maxSurge` is ignored.
 Source: k8s pkg/controller/daemon/{daemon_controller,update}.go, util/daemonset_util.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 from typing import Final

@@ -6,8 +6,6 @@ in proportion. The end result is the same.
 Source: k8s pkg/controller/deployment/{sync,rolling,recreate,progress}.go, util/deployment_util.go.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Final
 

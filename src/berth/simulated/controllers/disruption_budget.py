@@ -3,8 +3,6 @@
 Source: k8s pkg/controller/disruption/disruption.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from typing import Final

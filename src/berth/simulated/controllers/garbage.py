@@ -6,8 +6,6 @@ longer refer to it. Otherwise a dependent is deleted after its last owner.
 Source: k8s pkg/controller/garbagecollector/garbagecollector.go.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Final
 

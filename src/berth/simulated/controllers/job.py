@@ -6,8 +6,6 @@ without a pause, and `successPolicy` is ignored.
 Source: k8s pkg/controller/job/{job_controller,indexed_job_utils}.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 from itertools import count, islice

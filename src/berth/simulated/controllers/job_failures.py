@@ -3,8 +3,6 @@
 Source: k8s pkg/controller/job/{pod_failure_policy,indexed_job_utils}.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -3,8 +3,6 @@
 Source: k8s pkg/controller/serviceaccount/serviceaccounts_controller.go.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from berth.api.json_objects import JsonObject

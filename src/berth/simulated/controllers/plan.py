@@ -1,7 +1,5 @@
 """The result of a reconciliation: writes to carry out, and the time of the next one."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Final, Literal, NamedTuple
 from zlib import crc32

@@ -3,8 +3,6 @@
 Source: k8s pkg/controller/controller_utils.go, controller_ref_manager.go; pkg/api/v1/pod/util.go.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from datetime import datetime

@@ -3,8 +3,6 @@
 Source: k8s pkg/controller/replicaset/replica_set.go.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Final
 

@@ -3,8 +3,6 @@
 Source: k8s pkg/controller/history/controller_history.go; pkg/controller/{statefulset,daemon}.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 from zlib import crc32

@@ -3,8 +3,6 @@
 Objects are decoded JSON without `kind` and `apiVersion`. Treat them as read-only.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple

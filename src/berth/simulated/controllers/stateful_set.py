@@ -3,8 +3,6 @@
 Source: k8s pkg/controller/statefulset/{stateful_set_control,stateful_set_utils}.go.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Final
 

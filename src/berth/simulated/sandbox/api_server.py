@@ -3,8 +3,6 @@
 Errors become Status objects, and watches become chunked streams. Everything runs on the loop that called `start`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

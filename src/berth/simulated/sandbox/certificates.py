@@ -1,7 +1,5 @@
 """Generates a CA and a serving certificate for the embedded API server. Both are valid for a year."""
 
-from __future__ import annotations
-
 import ipaddress
 import ssl
 import tempfile

@@ -1,7 +1,5 @@
 """The sandbox's inputs from the system: the time and random numbers."""
 
-from __future__ import annotations
-
 import random
 from datetime import UTC, datetime
 

@@ -3,8 +3,6 @@
 The registry reports every change as it is written, so the controllers' data is never stale.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextlib import suppress

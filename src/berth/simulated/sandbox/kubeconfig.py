@@ -3,8 +3,6 @@
 Called by the commands that run a sandbox and by tests.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import socket

@@ -4,8 +4,6 @@
 scheduler for one core.
 """
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import signal

@@ -133,7 +133,7 @@ def _is_well_formed(obj: JsonObject, struct: type[Pod | Node]) -> bool:
         for amounts in lists:
             for text in amounts.values():
                 canonical(text)
-    except (msgspec.ValidationError, QuantityError, OverflowError):
+    except msgspec.ValidationError, QuantityError, OverflowError:
         return False
     has_owners = all(each.uid and each.kind and each.name for each in typed.metadata.owner_references)
     is_complete = has_required_fields and has_owners and "spec" in obj

@@ -485,7 +485,9 @@ class SimulatedCluster:
     def _undo(self, journal: dict[Id, Entry | None]) -> None:
         server = self._server
         state = self._controllers.state
-        keeps_core = not self._core.has_tasks and not any(map(self._is_placed_group_member, journal, journal.values()))
+        keeps_core = not self._core.has_tasks and not any(
+            map(self._is_placed_group_member, journal, journal.values(), strict=True)
+        )
         restored = [(key, entry) for key, entry in journal.items() if entry is not None]
         for key, entry in reversed(journal.items()):
             obj = server.get(*key)

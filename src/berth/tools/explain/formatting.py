@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -24,8 +24,6 @@ _MOST_QUOTED: Final = 500  # characters; an autoscaler may name each node group
 _MOST_REQUIREMENTS: Final = 32  # of a selector; there may be thousands
 _CORE: Final = 1000  # milli-cores
 _NUMBER: Final = re.compile(r"(\d+)")
-
-_T = TypeVar("_T")
 
 
 def resource_text(resource: str) -> str:
@@ -88,7 +86,7 @@ def listed(words: Iterable[str], joint: str = "and") -> str:
     return f"{', '.join(words[:-1])} {joint} {words[-1]}" if len(words) > 1 else "".join(words)
 
 
-def last_listed(items: Sequence[_T]) -> _T | None:
+def last_listed[T](items: Sequence[T]) -> T | None:
     """Return the item with which `listed` ends, or None if the list is empty or cut short."""
     return items[-1] if 0 < len(items) <= _MOST_LISTED + 1 else None
 

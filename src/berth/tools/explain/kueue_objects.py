@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Iterable
 from functools import cached_property
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -13,7 +13,6 @@ from berth.api.meta import ObjectMeta
 from berth.simulated.worlds.snapshot import KueueLists, title_of
 from berth.tools.explain.formatting import quoted
 
-T = TypeVar("T", Workload, LocalQueue, ClusterQueue)
 AllOf = Callable[[str], Iterable[JsonObject]]  # the objects of a kind, as `SimulatedCluster.all` gives them
 
 POD_GROUP_KEY: Final = f"{GROUP}/pod-group-name"  # a label or an annotation, like the next
@@ -49,7 +48,7 @@ class KueueObjects:
         """True if the source is a cluster that does not serve Kueue's API."""
         return self._lists is not None and not self._lists.is_installed
 
-    def get(self, kind: type[T], namespace: str, name: str) -> T | None:
+    def get[T: (Workload, LocalQueue, ClusterQueue)](self, kind: type[T], namespace: str, name: str) -> T | None:
         found: T | None = self._objects[kind].get((namespace, name))
         return found
 

@@ -121,7 +121,7 @@ def _parse_at(text: str, segments: Sequence[RecordingFile]) -> float:
         else:
             wanted = datetime.fromisoformat(text)
         start_s = wanted.timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise RecordingError(f"--at: want a time such as 10:31:07 or 2030-01-07T10:31:07Z, got {text!r}") from None
     end_s = start_s if wanted.microsecond else math.nextafter(start_s + 1, 0)
     if end_s < first_s or start_s > last_s:

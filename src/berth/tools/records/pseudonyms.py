@@ -24,7 +24,7 @@ _MODEL_INFIX: Final = ".model."  # a quota's resource, such as nvidia.com/gpu.mo
 class Pseudonyms:
     """The replacements for the texts of one dump. A word that the `Vocabulary` has not seen stays as it is."""
 
-    def __init__(self, vocabulary: "Vocabulary | None" = None) -> None:
+    def __init__(self, vocabulary: Vocabulary | None = None) -> None:
         words = sorted(vocabulary.words) if vocabulary else []
         numbers = sorted(vocabulary.numbers) if vocabulary else []
         width = len(str(len(words)))

@@ -252,7 +252,7 @@ def _exclusion(world: SimulatedCluster, workload: Workload, waiting: dict[str, P
         {"rule": "nodeAffinity", "nodes": names},
         _commands_to_keep_off(world, workload.manifest, names),
         [_excluding_nodes(world, workload.manifest, names)],
-        is_drastic=not all(map(partial(_can_never_fit, world), waiting, waiting.values())),
+        is_drastic=not all(map(partial(_can_never_fit, world), waiting, waiting.values(), strict=True)),
     )
 
 

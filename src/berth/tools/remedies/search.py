@@ -556,7 +556,7 @@ class _Search:
                 return True
             if not self._may_win(candidates, left):
                 return False
-            affordable = tuple(map(min, most, self._most(candidates, left)))
+            affordable = tuple(map(min, most, self._most(candidates, left), strict=False))
             if affordable == most:
                 return True
             most = affordable

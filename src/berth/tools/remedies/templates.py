@@ -109,7 +109,7 @@ def _is_within(written: Any, actual: Any) -> bool:
     if isinstance(written, dict):
         return all(_is_within(each, actual[key]) for key, each in written.items() if each not in ("", [], {}))
     if isinstance(written, list):
-        return len(written) <= len(actual) and all(map(_is_within, written, actual))
+        return len(written) <= len(actual) and all(map(_is_within, written, actual, strict=False))
     return written in (None, actual) or nano_value(str(written)) == nano_value(str(actual))
 
 

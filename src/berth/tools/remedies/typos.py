@@ -81,7 +81,7 @@ def is_typo(written: str, right: str) -> bool:
 def _is_misspelt(one: str, other: str) -> bool:
     if min(len(one), len(other)) < _SHORTEST_WORD or one[0] != other[0]:
         return False
-    has_one_wrong_letter = len(one) == len(other) and sum(map(str.__ne__, one, other)) == 1
+    has_one_wrong_letter = len(one) == len(other) and sum(map(str.__ne__, one, other, strict=True)) == 1
     return has_one_wrong_letter or sorted(one) == sorted(other) or 1 - difference(one, other) >= _SIMILAR
 
 

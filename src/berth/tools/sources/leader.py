@@ -10,7 +10,7 @@ import asyncio
 import re
 import time
 from http import HTTPStatus
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -19,8 +19,6 @@ from berth.kube.errors import ApiError, ForbiddenError, KubeError, NotFoundError
 from berth.kube.leases import CONTACT_ANNOTATION, Contact, Lease
 from berth.kube.session import ApiSession
 from berth.kube.transport import HttpResponse
-
-T = TypeVar("T")
 
 SYSTEM: Final = "kube-system"
 _NAME: Final = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?")
@@ -90,7 +88,7 @@ class Leader(msgspec.Struct, frozen=True):
             raise NoLeaderError(f"{self.name} says: {error_from_response(response.status, response.body).message}")
         return response.body
 
-    async def read(self, path: str, document: type[T]) -> T:
+    async def read[T](self, path: str, document: type[T]) -> T:
         """GET *path* from the leader, and decode the JSON response as the type *document*. Raises `NoLeaderError`."""
         try:
             return msgspec.json.decode(await self.get(path), type=document)
@@ -138,7 +136,7 @@ class Leader(msgspec.Struct, frozen=True):
         request = self.contact.port, self.contact.certificate_sha256, path, caller_token
         try:
             return await get_from_pod(self.session, f"{pods}/{host}", *request)
-        except (NotFoundError, ForbiddenError):  # a static pod has the host name of its node
+        except NotFoundError, ForbiddenError:  # a static pod has the host name of its node
             return await get_from_pod(self.session, f"{pods}/kube-scheduler-{host}", *request)
 
 

@@ -41,7 +41,7 @@ async def with_warned_jobs(session: Api, snapshot: Snapshot, namespace: str, nam
             warnings = await _warnings(session, namespace)
     except ForbiddenError:
         return replace(snapshot, refused={**snapshot.refused, EVENTS: ()})
-    except (KubeError, msgspec.MsgspecError, TimeoutError):
+    except KubeError, msgspec.MsgspecError, TimeoutError:
         return snapshot
     known = {key_of(each): each for each in snapshot.objects}
     reader = OwnerReader(session, lambda *key: known.get(Id(*key)))

@@ -85,7 +85,7 @@ class NodeRows:
         self._outdated: set[int] = set()
         self._rows: dict[int, tuple[int, msgspec.Raw]] = {}  # with the frame of the last change
 
-    def update(self, frame: int, racks: Level | None) -> Generator[None, None, None]:
+    def update(self, frame: int, racks: Level | None) -> Generator[None]:
         """Encode the nodes that changed since the last update, and tag them with the refresh number *frame*.
 
         *racks* is the topology level that gives each node's rack. The generator yields after each node, so that

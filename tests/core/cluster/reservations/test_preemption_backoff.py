@@ -1,7 +1,5 @@
 """Pods must not preempt for a while after the API server refused to bind them."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from berth.core.cluster.pods import PodInfo

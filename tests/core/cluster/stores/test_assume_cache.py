@@ -1,7 +1,5 @@
 """An assumed object lasts until the API server sends another version, or until it is restored."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from testkit.builders.storage import a_claim, a_volume

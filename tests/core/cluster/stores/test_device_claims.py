@@ -1,7 +1,5 @@
 """ResourceClaims with assumed allocations, and their feed."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.devices import a_device_claim, a_result, an_allocation
 

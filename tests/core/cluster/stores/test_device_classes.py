@@ -1,7 +1,5 @@
 """The DeviceClass that provides each extended resource."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.devices import a_device_class
 

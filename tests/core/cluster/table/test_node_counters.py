@@ -1,7 +1,5 @@
 """Sums by domain follow every change of a column and of the labels."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

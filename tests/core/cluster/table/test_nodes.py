@@ -1,7 +1,5 @@
 """The node table: rows, columns, marks."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The index of pods by the claims that they use."""
 
-from __future__ import annotations
-
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.objects import a_cluster

@@ -1,7 +1,5 @@
 """The dry run of preemption, compared with moving real pods node by node."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack, suppress
 

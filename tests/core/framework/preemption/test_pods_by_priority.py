@@ -1,7 +1,5 @@
 """The pods of each node by priority, kept up to date while pods come, go and change."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

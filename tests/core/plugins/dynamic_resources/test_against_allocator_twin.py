@@ -4,8 +4,6 @@ The allocator keeps what it learns as slices, rules, nodes and claims come, chan
 anew.
 """
 
-from __future__ import annotations
-
 from itertools import chain
 from typing import Any
 

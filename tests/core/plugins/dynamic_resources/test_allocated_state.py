@@ -1,7 +1,5 @@
 """The index of allocated devices."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.devices import DRIVER, a_device_claim, a_result, an_allocation
 

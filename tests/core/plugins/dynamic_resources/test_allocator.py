@@ -1,7 +1,5 @@
 """Limits, older versions, errors, results and caches of the allocator. A twin checks the order of its search."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Consumable capacity and its request policies."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

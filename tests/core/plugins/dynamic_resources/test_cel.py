@@ -1,7 +1,5 @@
 """Functions, variables and errors of CEL selectors."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

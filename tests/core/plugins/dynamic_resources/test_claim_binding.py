@@ -1,7 +1,5 @@
 """DynamicResources: Reserve, Unreserve, PreBind, and the release of the claims of a group."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """The claims of a pod, and what may be wrong with them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """Extended resources that devices provide, and their claim."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

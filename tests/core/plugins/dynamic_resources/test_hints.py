@@ -1,7 +1,5 @@
 """The queueing hints of DynamicResources."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """Devices that take CPU and memory of their node, from a pod's creation to its binding."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.live.device_claims import GPU, a_device_claim, a_device_class, a_pod_asking, a_pod_with, a_slice
 from testkit.live.manifests import a_node, a_pod

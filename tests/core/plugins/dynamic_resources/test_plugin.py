@@ -1,7 +1,5 @@
 """DynamicResources: before any node is looked at, node by node, and when none fits."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Mapping
 from typing import Any

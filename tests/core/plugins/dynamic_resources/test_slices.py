@@ -1,7 +1,5 @@
 """The pools that nodes see."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

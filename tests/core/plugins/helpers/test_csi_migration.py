@@ -1,7 +1,5 @@
 """The translation of in-tree volumes to CSI."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

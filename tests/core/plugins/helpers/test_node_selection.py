@@ -1,7 +1,5 @@
 """Masks over all nodes agree with matching node by node."""
 
-from __future__ import annotations
-
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.objects import a_cluster

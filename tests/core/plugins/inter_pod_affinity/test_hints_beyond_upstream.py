@@ -1,7 +1,5 @@
 """The hints of InterPodAffinity for events that upstream ignores."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

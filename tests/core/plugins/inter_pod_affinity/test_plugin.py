@@ -1,7 +1,5 @@
 """InterPodAffinity: filter, score and hints."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """NodeResourcesFit: filter and hints."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

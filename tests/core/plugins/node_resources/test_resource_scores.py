@@ -1,7 +1,5 @@
 """The scores of NodeResourcesFit and NodeResourcesBalancedAllocation."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

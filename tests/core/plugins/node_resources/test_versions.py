@@ -1,7 +1,5 @@
 """The rules for requests and resource scores that differ between versions of Kubernetes."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.objects import a_handle
 

@@ -1,7 +1,5 @@
 """NodeVolumeLimits."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import permutations
 from typing import Any

@@ -1,7 +1,5 @@
 """PodTopologySpread: filter and score."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

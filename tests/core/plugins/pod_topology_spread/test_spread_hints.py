@@ -1,7 +1,5 @@
 """The hints of PodTopologySpread."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """VolumeBinding: what it finds, how it scores, and what wakes its pods."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,11 +1,9 @@
 """VolumeBinding: Reserve, Unreserve and PreBind, with a writer in memory."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import pytest
@@ -27,7 +25,6 @@ from berth.testing.builders import a_node
 HOST = "kubernetes.io/hostname"
 BY_HAND = a_class("manual", provisioner="kubernetes.io/no-provisioner")
 Event = Callable[["VolumeBindingDriver"], None]
-K = TypeVar("K", PersistentVolume, PersistentVolumeClaim)
 
 
 @dataclass(eq=False)
@@ -82,7 +79,7 @@ class VolumeBindingDriver:
         self.waits.append(Turns(self))
         return self.waits[-1]
 
-    def _write(self, before: K, after: K) -> K:
+    def _write[K: (PersistentVolume, PersistentVolumeClaim)](self, before: K, after: K) -> K:
         if self.refuses and self.refuses == after.metadata.name:
             raise WriteError(f"{self.refuses} cannot be written")
         self.written.append((before, after))
@@ -117,7 +114,7 @@ class VolumeBindingDriver:
         return found
 
 
-def next_version(obj: K) -> K:
+def next_version[K: (PersistentVolume, PersistentVolumeClaim)](obj: K) -> K:
     version = str(int(obj.metadata.resource_version) + 1)
     return msgspec.structs.replace(obj, metadata=msgspec.structs.replace(obj.metadata, resource_version=version))
 

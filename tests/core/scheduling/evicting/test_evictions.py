@@ -1,7 +1,5 @@
 """Evictions: the order of writes, the events, and failures."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Callable

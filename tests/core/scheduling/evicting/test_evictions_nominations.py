@@ -1,7 +1,5 @@
 """Nominations of other schedulers are respected, and nominations that cannot succeed are cleared."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

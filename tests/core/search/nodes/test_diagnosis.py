@@ -1,7 +1,5 @@
 """The message, the rejecting plugins and the node statuses of a pod that fits on no node."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.objects import a_cluster
 from testkit.builders.scheduling import Search, cluster_of, numbered, search_of

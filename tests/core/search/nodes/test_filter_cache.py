@@ -1,7 +1,5 @@
 """Equal pods share cached results. Only changed nodes are evaluated again."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from typing import Any
 

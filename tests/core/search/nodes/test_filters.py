@@ -1,7 +1,5 @@
 """The first plugin that rejects a node decides. Later plugins do not run on it."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from testkit.builders.objects import rows_of

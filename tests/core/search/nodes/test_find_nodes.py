@@ -1,7 +1,5 @@
 """Looking at only some of the nodes: how many are enough, and where the next search goes on."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from testkit.builders.objects import a_cluster

@@ -1,7 +1,5 @@
 """Nominated pods count against pods of equal or lower priority, and leave no trace in the table."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.builders.objects import a_cluster
 from testkit.builders.scheduling import Search, cluster_of, search_of

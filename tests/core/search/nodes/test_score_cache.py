@@ -1,7 +1,5 @@
 """Normalizing, weighting and summing scores, the errors for invalid scores, and tie-breaking."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import numpy as np

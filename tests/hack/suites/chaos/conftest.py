@@ -1,7 +1,5 @@
 """The API servers of these suites; both live as long as the run, and each test gets one that is empty."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The faults that a plan draws are repeatable, and follow the rates."""
 
-from __future__ import annotations
-
 import pytest
 from hack.suites.chaos.faults import CALM, ROUGH, FaultKind, FaultPlan, Rates
 

@@ -1,7 +1,5 @@
 """The ledger finds gangs that cannot be completed."""
 
-from __future__ import annotations
-
 import pytest
 from hack.suites.chaos.cluster_view import Change
 from hack.suites.chaos.gang_ledger import GangLedger

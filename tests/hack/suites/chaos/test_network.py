@@ -1,7 +1,5 @@
 """The verdict on the scenes of the network."""
 
-from __future__ import annotations
-
 import pytest
 from hack.suites.chaos.network import JUDGED, KUBE_SCHEDULER, missed_goals
 from hack.suites.chaos.network_plays import IdleCost, Outcome

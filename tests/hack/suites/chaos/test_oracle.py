@@ -1,7 +1,5 @@
 """The oracle follows an API server, and finds invalid bindings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

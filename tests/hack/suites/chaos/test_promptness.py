@@ -1,7 +1,5 @@
 """Pending pods are scheduled promptly and cost little. The limits allow for a busy machine."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack

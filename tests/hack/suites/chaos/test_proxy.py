@@ -1,7 +1,5 @@
 """The proxy does to requests and watches what its plan says, and nothing else."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import threading

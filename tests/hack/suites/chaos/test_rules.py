@@ -1,7 +1,5 @@
 """Each rule of the oracle objects where it should, and only there."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Any

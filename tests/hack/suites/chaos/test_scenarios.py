@@ -1,7 +1,5 @@
 """The chaos suites with one seed: a part of what `make chaos` runs, on both API servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

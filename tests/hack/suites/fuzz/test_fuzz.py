@@ -1,7 +1,5 @@
 """A short run of the fuzz test, and its objects."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

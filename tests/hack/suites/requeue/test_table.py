@@ -1,7 +1,5 @@
 """A sample of the scenarios on each API server, and the runner's own checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

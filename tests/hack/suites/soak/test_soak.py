@@ -1,7 +1,5 @@
 """A short soak, and that growth of any kind is noticed."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Whose certificates count: what flags, files and the cluster's ConfigMap say."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Limits on connections, sizes and times, which protect the port from unauthenticated clients."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import socket

@@ -1,7 +1,5 @@
 """The serving side as a whole, as a process opens it from its flags."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -5,7 +5,6 @@ import re
 import subprocess
 import sys
 from collections.abc import Generator
-from typing import TypeVar
 
 import msgspec
 import pytest
@@ -30,8 +29,6 @@ from berth.tools.explain.document import NOT_TRIED, Explanation
 from berth.tools.explain.formatting import Viewer
 from berth.tools.records.point_in_time import moment_of
 
-T = TypeVar("T")
-
 ADMIN = User("admin", (ADMINISTRATORS,))
 
 
@@ -46,7 +43,7 @@ def asking(run: GroupSimulation) -> Generator[None, None, Explanation | None]:
     return explanation_steps(run.scheduler, lambda: find("default/stuck"), Viewer(sees_nodes=False), with_remedies=True)
 
 
-def result_of(steps: Generator[None, None, T | None]) -> T:
+def result_of[T](steps: Generator[None, None, T | None]) -> T:
     def with_result() -> Generator[T | None]:
         yield (yield from steps)
 

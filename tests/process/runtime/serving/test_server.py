@@ -1,7 +1,5 @@
 """The HTTPS server over real TLS on the loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

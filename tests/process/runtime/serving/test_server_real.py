@@ -1,7 +1,5 @@
 """The serving side against a real API server: its tokens, its RBAC, its ConfigMap."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl
@@ -144,7 +142,7 @@ async def test_authorities_come_from_the_cluster_and_are_followed(
             async def ask() -> int:
                 try:
                     return await server.metrics(certificate=admin)
-                except (aiohttp.ClientError, ConnectionError):
+                except aiohttp.ClientError, ConnectionError:
                     return 401  # not trusted, and turned away in the handshake
 
             await until(401, ask)  # once the ConfigMap has been read; before, the server requests no certificates

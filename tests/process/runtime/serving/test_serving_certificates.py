@@ -1,7 +1,5 @@
 """Sources of the serving certificate, and TLS settings."""
 
-from __future__ import annotations
-
 import ipaddress
 import ssl
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Defaults and validation of kinds other than pods."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.sandbox.async_client import NODES, Client, Refused, node
 

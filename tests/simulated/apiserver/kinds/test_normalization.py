@@ -1,7 +1,5 @@
 """Normalizing objects: types, unknown fields, and canonical quantities and times."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

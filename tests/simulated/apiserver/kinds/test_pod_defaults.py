@@ -1,7 +1,5 @@
 """Defaults of pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

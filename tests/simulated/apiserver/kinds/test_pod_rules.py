@@ -1,7 +1,5 @@
 """Validation of new pods, and of updates to pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

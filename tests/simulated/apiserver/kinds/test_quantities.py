@@ -1,7 +1,5 @@
 """The canonical form of quantities."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Admission: priorities, overhead, namespaces, default classes and events."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Custom resources and their definitions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

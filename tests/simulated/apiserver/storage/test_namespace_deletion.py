@@ -1,7 +1,5 @@
 """Creation and deletion of namespaces."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.sandbox.async_client import Client, Refused, pod
 

@@ -1,7 +1,5 @@
 """Creating, updating and deleting objects."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.sandbox.async_client import NODES, PODS, Client, Refused, node, pod
 

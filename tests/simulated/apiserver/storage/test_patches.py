@@ -1,7 +1,5 @@
 """The four forms of a patch."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The versioned store: one counter, a log per kind, bytes made once."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Strategic merge patches."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

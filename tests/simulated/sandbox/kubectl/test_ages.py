@@ -1,7 +1,5 @@
 """Ages in kubectl's format."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """kubectl against the embedded API server: what a newcomer types."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

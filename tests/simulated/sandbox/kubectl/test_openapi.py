@@ -1,7 +1,5 @@
 """The OpenAPI documents."""
 
-from __future__ import annotations
-
 from testkit.sandbox.async_client import Client
 
 

@@ -1,7 +1,5 @@
 """Table columns of pods."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Protobuf bodies, as clients written in Go send them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

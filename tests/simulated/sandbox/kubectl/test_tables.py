@@ -1,7 +1,5 @@
 """Tables: what kubectl shows."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -3,8 +3,6 @@
 There is no scheduler, so the pods have a `nodeName`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

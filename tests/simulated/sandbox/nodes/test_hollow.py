@@ -1,7 +1,5 @@
 """The hollow kubelet runs bound pods and removes deleted ones."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Version, health and discovery endpoints."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.sandbox.async_client import Client
 

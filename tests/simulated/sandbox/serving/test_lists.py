@@ -1,7 +1,5 @@
 """Lists: selectors, pages, versions."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import quote
 

@@ -1,7 +1,5 @@
 """Binding a pod, and every reason to refuse it."""
 
-from __future__ import annotations
-
 import pytest
 from testkit.sandbox.async_client import NODES, PODS, Client, Refused, node, pod
 

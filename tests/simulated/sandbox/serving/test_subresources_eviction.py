@@ -1,7 +1,5 @@
 """Evicting pods under disruption budgets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

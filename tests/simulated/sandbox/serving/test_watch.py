@@ -1,7 +1,5 @@
 """Watch streams: where they begin, what they show, how they end."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

@@ -38,7 +38,7 @@ class ReclaimEligibility(NamedTuple):
 
 
 class _Quotas(Protocol):
-    gang: "GangMinimum | None"
+    gang: GangMinimum | None
 
 
 class GangMinimum:

@@ -60,7 +60,7 @@ class PlacedUnit(msgspec.Struct, eq=False):
     loads: list[QuotaRequest]
     demand: Demand
     importance: Importance
-    minimum: "PlacedUnit | None" = None
+    minimum: PlacedUnit | None = None
     is_minimum: bool = False
     optional_roles: Counter[Hashable] | None = None
     preempted_last: Sequence[PodUid] = ()

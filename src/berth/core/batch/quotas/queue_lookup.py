@@ -8,7 +8,7 @@ A pod that names no queue joins the queue that lists its namespace, or the alpha
 """
 
 from collections.abc import Callable, Hashable, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
@@ -16,8 +16,6 @@ from berth.api.volcano import ADMITTED_ANNOTATION
 from berth.core.batch.quotas.queue_spec import Reader
 from berth.core.batch.quotas.tree import QueueTree, TenantQueue
 from berth.core.cluster.stores.objects import Objects
-
-T = TypeVar("T")
 
 
 def link_key(namespace: str, name: str) -> Hashable:
@@ -33,7 +31,7 @@ def namespace_key(namespace: str) -> Hashable:
     return "namespace", namespace
 
 
-class PodIndex(Generic[T]):
+class PodIndex[T]:
     """A reverse index from objects, such as queues, PodGroups and claims, to the pods whose quota depends on them."""
 
     def __init__(self) -> None:

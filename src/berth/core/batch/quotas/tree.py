@@ -49,7 +49,7 @@ class TenantQueue:
     def __repr__(self) -> str:
         return f"TenantQueue({self.name!r})"
 
-    def guarantee_for(self, descendant: "TenantQueue") -> Demand:
+    def guarantee_for(self, descendant: TenantQueue) -> Demand:
         """Return the part of this queue's guarantee that caps what its *descendant* may reclaim from outside queues.
 
         The result has only the resources that this queue's own spec or the descendant guarantees. For any other

@@ -84,13 +84,13 @@ class UsageTotal:
     def _without_counted_claims(self, load: QuotaRequest) -> QuotaRequest:
         return QuotaRequest(load.own, {key: devices for key, devices in load.claims.items() if key not in self._users})
 
-    def copy(self) -> "UsageTotal":
+    def copy(self) -> UsageTotal:
         other = UsageTotal()
         other.amounts = self.amounts.copy()
         other._users = self._users.copy()
         return other
 
-    def without(self, loads: Sequence[QuotaRequest]) -> "UsageTotal":
+    def without(self, loads: Sequence[QuotaRequest]) -> UsageTotal:
         """Return the total minus *loads*, which must be part of it. The result is a copy unless *loads* is empty."""
         if not loads:
             return self

@@ -160,7 +160,7 @@ class ParkedJobs:
         by_size = self._comparable[job.comparison_key]
         if ahead := self._last_before(by_size[job.size], job, key):
             return ahead
-        smaller = (same_size for size, same_size in by_size.items() if all(map(le, size, job.size)))
+        smaller = (same_size for size, same_size in by_size.items() if all(map(le, size, job.size, strict=False)))
         older = (ahead for same_size in smaller if (ahead := self._last_before(same_size, job, key)))
         return max(older, key=attrgetter("job.size", "job.age"), default=None)
 

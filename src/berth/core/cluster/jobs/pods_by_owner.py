@@ -1,15 +1,11 @@
 """`PodsByOwner`: finds the pods that join the PodGroup of their Job or StatefulSet once it exists."""
 
-from typing import Generic, TypeVar
-
 from berth.api.groups import SucceededMeta
 from berth.api.meta import ObjectMeta
 from berth.api.owner_groups import owner_group_name
 
-T = TypeVar("T")
 
-
-class PodsByOwner(Generic[T]):
+class PodsByOwner[T]:
     """An index of pods by the PodGroup that their Job or StatefulSet would get, whether or not it exists yet."""
 
     def __init__(self) -> None:

@@ -31,7 +31,7 @@ class Seniority(NamedTuple):
     first_start_s: float
     since_s: float
 
-    def differs_only_in_age(self, other: "Seniority") -> bool:
+    def differs_only_in_age(self, other: Seniority) -> bool:
         return self.rank == other.rank and self.first_start_s == other.first_start_s
 
 

@@ -7,11 +7,10 @@ Source: k8s pkg/scheduler/util/assumecache/assume_cache.go.
 """
 
 from collections.abc import Iterator
-from typing import Generic
 
 from berth.api.number_parsing import is_older
 from berth.core.cluster.change_feed import Feed
-from berth.core.cluster.stores.objects import ApiObject, K, Kind, Objects
+from berth.core.cluster.stores.objects import ApiObject, Kind, Objects
 
 _Key = tuple[str, str]
 
@@ -20,7 +19,7 @@ class AssumeError(Exception):
     """A change cannot be assumed, because the object was deleted or has changed meanwhile."""
 
 
-class AssumeCache(Generic[K]):
+class AssumeCache[K: ApiObject]:
     """A view of the API objects of one kind that includes the scheduler's changes before the watch confirms them.
 
     Such a change is *assumed*, as when a volume is chosen for a pod. `get`, `list` and `feed` prefer the assumed

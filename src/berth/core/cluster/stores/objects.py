@@ -6,7 +6,7 @@ Source: the informer listers of client-go.
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
@@ -26,10 +26,7 @@ class ApiObject(Protocol):
         """The object's name, namespace and resource version."""
 
 
-K = TypeVar("K", bound=ApiObject)
-
-
-class Kind(msgspec.Struct, Generic[K], frozen=True):
+class Kind[K: ApiObject](msgspec.Struct, frozen=True):
     """Describes an API resource that the scheduler can watch: its path, its type, and which objects to watch.
 
     Attributes:
@@ -63,7 +60,7 @@ class Kind(msgspec.Struct, Generic[K], frozen=True):
     def group_versions(self) -> tuple[str, ...]:
         return self.group_version, *self.older_versions
 
-    def as_served(self, serves: Callable[[str, str], bool]) -> "Kind[K] | None":
+    def as_served(self, serves: Callable[[str, str], bool]) -> Kind[K] | None:
         """Return this kind in the newest version for which *serves* accepts the group version and the plural."""
         version = next((each for each in self.group_versions if serves(each, self.plural)), None)
         return None if version is None else msgspec.structs.replace(self, group_version=version)
@@ -109,11 +106,11 @@ class Objects:
         self.released: deque[tuple[Kind[Any], Any, Any]] = deque()
         self._stores: dict[str, _Store] = {}
 
-    def get(self, kind: Kind[K], name: str, namespace: str = "") -> K | None:
+    def get[K: ApiObject](self, kind: Kind[K], name: str, namespace: str = "") -> K | None:
         found: K | None = self._store(kind).by_namespace.get(namespace, {}).get(name)
         return found
 
-    def list(self, kind: Kind[K], namespace: str | None = None) -> Iterator[K]:
+    def list[K: ApiObject](self, kind: Kind[K], namespace: str | None = None) -> Iterator[K]:
         """The objects of one namespace or of all, each namespace in the order of arrival."""
         store = self._store(kind)
         if namespace is not None:
@@ -126,7 +123,7 @@ class Objects:
         """A counter that grows with every change of an object of this kind."""
         return self._store(kind).version
 
-    def put(self, kind: Kind[K], obj: K) -> K | None:
+    def put[K: ApiObject](self, kind: Kind[K], obj: K) -> K | None:
         """Record a new or changed object. Returns its previous version.
 
         Raises:
@@ -139,7 +136,7 @@ class Objects:
         self._changed(store, old, obj)
         return old
 
-    def remove(self, kind: Kind[K], name: str, namespace: str = "") -> K | None:
+    def remove[K: ApiObject](self, kind: Kind[K], name: str, namespace: str = "") -> K | None:
         """Remove an object. Returns its last version, or None if it was unknown.
 
         Raises:

@@ -6,11 +6,10 @@ and a set of labels under each label. A lookup returns all matches, but also can
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from itertools import product
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from berth.api.selectors import IN, Selector
 
-T = TypeVar("T", bound=Hashable)
 Pair = tuple[str, str]  # a label, key and value
 
 _MAX_NAMESPACES: Final = 4  # a selector takes an entry per namespace and value, and users may list thousands of both
@@ -18,7 +17,7 @@ _MAX_LABELS: Final = 64  # an object with more labels is not indexed by label, b
 _TOO_MANY_LABELS: Final = ("", "")  # the entry for all objects with more labels; no real label has an empty key
 
 
-class SelectorIndex(Generic[T]):
+class SelectorIndex[T: Hashable]:
     """An index of items that have selectors. Given the labels of a pod, it finds the items that may select the pod."""
 
     def __init__(self) -> None:
@@ -54,7 +53,7 @@ class SelectorIndex(Generic[T]):
                     yield from entries.get(pair, ())
 
 
-class LabelsIndex(Generic[T]):
+class LabelsIndex[T: Hashable]:
     """An index of items that have labels. Given a selector, it finds the items that may match."""
 
     def __init__(self) -> None:

@@ -12,15 +12,13 @@ leaves one node is still there for all other nodes.
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import msgspec
 import numpy as np
 
 from berth.core.cluster.columns import Amounts, Indices, Mask, Rows
 from berth.core.cluster.pods import PodInfo
-
-T = TypeVar("T")
 
 _PODS_AT_ONCE: Final = 8192  # larger temporary arrays need fresh pages, which cost more than the calculation
 
@@ -60,7 +58,7 @@ class NodeView:
     def __init__(self, rows: Rows) -> None:
         self.rows = rows
 
-    def at(self, indices: Indices) -> "NodeView":
+    def at(self, indices: Indices) -> NodeView:
         """Return a view of a subset of this view's nodes, given as positions in `rows`."""
         return NodeView(self.rows[indices])
 
@@ -101,7 +99,7 @@ class NodeView:
         return np.zeros(len(self.rows), dtype=np.int64)
 
     def num_volumes(
-        self, key: Hashable, count: Callable[[Rows], Amounts], links: "Callable[[WhatIf], VolumeLinks]"
+        self, key: Hashable, count: Callable[[Rows], Amounts], links: Callable[[WhatIf], VolumeLinks]
     ) -> Amounts:
         """Return the number of volumes on each node. A volume counts once, however many pods share it.
 
@@ -111,7 +109,7 @@ class NodeView:
         del key, links
         return count(self.rows)
 
-    def from_movable(self, key: Hashable, make: Callable[[Sequence[PodInfo]], T], *, by_family: bool = False) -> T:
+    def from_movable[T](self, key: Hashable, make: Callable[[Sequence[PodInfo]], T], *, by_family: bool = False) -> T:
         """Return `make(pods)` for the pods that this view may hypothetically add or remove, cached under *key*.
 
         *make* receives one pod per equivalence class, and no pods if this view shows the real state.
@@ -185,7 +183,7 @@ class MovablePods(msgspec.Struct, frozen=True, eq=False):
     def __len__(self) -> int:
         return len(self.nodes)
 
-    def __add__(self, other: "MovablePods") -> "MovablePods":
+    def __add__(self, other: MovablePods) -> MovablePods:
         coarse = self.by_family() + other.by_family() if self.families or other.families else None
         return MovablePods(
             np.concatenate((self.nodes, other.nodes)),
@@ -196,11 +194,11 @@ class MovablePods(msgspec.Struct, frozen=True, eq=False):
             None if self.serials is None else np.concatenate((self.serials, np.zeros(len(other), dtype=np.int64))),
         )
 
-    def by_family(self) -> "MovablePods":
+    def by_family(self) -> MovablePods:
         """The same pods in coarser equivalence classes, which ignore differences in PVCs and pod index labels."""
         return MovablePods(self.nodes, *self.families, self.pod) if self.families else self
 
-    def take(self, indices: Indices) -> "MovablePods":
+    def take(self, indices: Indices) -> MovablePods:
         families = self.families and (self.families[0][indices], self.families[1])
         return MovablePods(
             self.nodes[indices],
@@ -274,7 +272,7 @@ class WhatIf:
         for update in self._updates:
             update(pods, sign)
 
-    def cached(self, key: Hashable, make: Callable[[], T]) -> T:
+    def cached[T](self, key: Hashable, make: Callable[[], T]) -> T:
         self.reads += 1
         if key not in self._cache:
             self._cache[key] = make()
@@ -364,12 +362,12 @@ class _WhatIfView(NodeView):
         return self.total(key, lambda rows: np.zeros(len(rows), dtype=np.int64), weigh, by_family=by_family)
 
     def num_volumes(
-        self, key: Hashable, count: Callable[[Rows], Amounts], links: "Callable[[WhatIf], VolumeLinks]"
+        self, key: Hashable, count: Callable[[Rows], Amounts], links: Callable[[WhatIf], VolumeLinks]
     ) -> Amounts:
         what_if = self._what_if
         return what_if.cached(key, lambda: what_if.track_volumes(count(what_if.rows), links(what_if)))[self._indices]
 
-    def from_movable(self, key: Hashable, make: Callable[[Sequence[PodInfo]], T], *, by_family: bool = False) -> T:
+    def from_movable[T](self, key: Hashable, make: Callable[[Sequence[PodInfo]], T], *, by_family: bool = False) -> T:
         pods = self._what_if.pods
         return self._what_if.cached(key, lambda: make((pods.by_family() if by_family else pods).samples))
 

@@ -19,7 +19,7 @@ from berth.core.cluster.pods import PodInfo
 
 _LOG = logging.getLogger(__name__)
 
-_NO_USERS: Final[Mapping["PodOnRow", bool]] = MappingProxyType({})
+_NO_USERS: Final[Mapping[PodOnRow, bool]] = MappingProxyType({})
 _NO_PODS: Final[Mapping[PodUid, PodInfo]] = MappingProxyType({})
 
 

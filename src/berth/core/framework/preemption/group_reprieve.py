@@ -9,7 +9,7 @@ temporarily removes the pods from the scheduler's cache.
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import ExitStack
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Rows
@@ -19,8 +19,6 @@ from berth.core.framework.preemption.victim_plans import VictimUnit
 
 _MOVES_PER_STEP: Final = 32  # a step is the work of an ordinary cycle; moving one pod costs far less
 _MOST_STEPS: Final = 3000  # bounds the wait of other pods; each member adds three, for its own checks
-
-T = TypeVar("T")
 
 
 class Removal:
@@ -43,7 +41,7 @@ class Removal:
         if self._claims:
             self._claims.is_hiding = False
 
-    def ask_without(self, units: Sequence[VictimUnit], query: Callable[..., T], rows: Rows, *numbers: int) -> T:
+    def ask_without[T](self, units: Sequence[VictimUnit], query: Callable[..., T], rows: Rows, *numbers: int) -> T:
         """Hide exactly the pods of *units*, and return ``query(rows, *numbers)``. Results are memoized."""
         self.take_only(units)
         key = query, rows.tobytes(), numbers, frozenset(pod.uid for unit in units for pod in unit.pods)

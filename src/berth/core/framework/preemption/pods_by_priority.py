@@ -57,7 +57,7 @@ class RankedPods(msgspec.Struct, frozen=True, eq=False):
         """Count the *chosen* pods on each node. The result is int64, of the shape (len(rows),)."""
         return np.bincount(self.pods.nodes[chosen], minlength=len(self.rows))
 
-    def take(self, indices: Indices) -> "RankedPods":
+    def take(self, indices: Indices) -> RankedPods:
         return RankedPods(self.rows, self.pods.take(indices), self.ranks[indices], self.starts_us[indices])
 
 

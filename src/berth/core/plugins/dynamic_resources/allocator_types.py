@@ -47,7 +47,7 @@ class AllocatorFeatures(msgspec.Struct, frozen=True, kw_only=True):
         return self.optional_node_operations or self.behaviours.dra_refuses_fields_without_gate
 
     @classmethod
-    def of(cls, handle: Handle) -> "AllocatorFeatures":
+    def of(cls, handle: Handle) -> AllocatorFeatures:
         on = handle.gates.enabled
         behaviours = handle.behaviours
         has_rules = on("DRADeviceTaintRules") or behaviours.dra_early_device_taints
@@ -128,7 +128,7 @@ class ClaimRequests(msgspec.Struct, frozen=True, eq=False):
     key: bytes  # claims with equal keys get the same devices
     valid: set[int] = msgspec.field(default_factory=set)  # indices of claims whose checks pass on every node
 
-    def within(self, ceilings: Ceilings) -> "ClaimRequests":
+    def within(self, ceilings: Ceilings) -> ClaimRequests:
         """The same claims with *ceilings*, and without the subrequests that these rule out."""
 
         def allowed(infos: list[RequestInfo]) -> list[RequestInfo]:
@@ -140,7 +140,7 @@ class ClaimRequests(msgspec.Struct, frozen=True, eq=False):
         facts = [[(info.rank, info.ceiling) for info in infos] for claim in requests for infos in claim]
         return ClaimRequests(self.claims, requests, self.key + msgspec.json.encode(facts))
 
-    def without_first(self, count: int) -> "ClaimRequests":
+    def without_first(self, count: int) -> ClaimRequests:
         """The same claims without the first *count* subrequests of each request. The last subrequest always stays."""
         requests = [[each[count:] or each[-1:] for each in claim] for claim in self.requests]
         return self if requests == self.requests else ClaimRequests(self.claims, requests, self.key + bytes([count]))

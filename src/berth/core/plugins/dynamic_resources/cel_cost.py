@@ -82,16 +82,16 @@ class ValueSize(msgspec.Struct, frozen=True):
             count = 1 + width * count
         return count
 
-    def with_widths(self, *widths: float) -> "ValueSize":
+    def with_widths(self, *widths: float) -> ValueSize:
         return ValueSize(widths, self.chars, self.pattern_ns, self.type_size, self.copies)
 
-    def inner(self) -> "ValueSize":
+    def inner(self) -> ValueSize:
         return ValueSize(self.widths[1:], self.chars, self.pattern_ns, max(self.type_size - 1, 0), self.copies)
 
 
 class _Call(msgspec.Struct, frozen=True):
     function: str
-    arguments: Sequence["Term"]  # the receiver first
+    arguments: Sequence[Term]  # the receiver first
 
 
 class _Loop(msgspec.Struct, frozen=True):
@@ -99,7 +99,7 @@ class _Loop(msgspec.Struct, frozen=True):
 
     variables: Sequence[str]
     accumulator: str
-    parts: Sequence["Term"]  # range, first value, condition, step, result
+    parts: Sequence[Term]  # range, first value, condition, step, result
 
 
 Term = ValueSize | str | _Call | _Loop

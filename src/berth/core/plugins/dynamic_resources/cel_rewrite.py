@@ -12,7 +12,7 @@ Source: k8s dynamic-resource-allocation/cel/compile.go, ``mapper``.
 
 import re
 from collections.abc import Generator, Mapping, Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from berth.core.plugins.dynamic_resources import cel_calls
 from berth.core.plugins.dynamic_resources.cel_calls import function_call, method_call
@@ -77,8 +77,7 @@ class _Shape(NamedTuple):
 _OTHER: Final = _Shape()
 _DEVICE: Final = _Shape(1, origins=_MAPS)
 _Names = Mapping[bytes, _Shape]  # only those whose shape is not `_OTHER`
-_Result = TypeVar("_Result")
-_Steps = Generator[None, None, _Result]
+type _Steps[Result] = Generator[None, None, Result]
 
 
 class Rewrite:

@@ -4,7 +4,7 @@ Source: k8s pkg/scheduler/util/utils.go, ``As``.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from berth.api.node import Node
 from berth.api.pod import Pod
@@ -12,8 +12,6 @@ from berth.api.selectors import EXISTS, IN, Selector
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import ClusterEvent, Hint, HintError, Keys, Registration, Resource, Topic
-
-T = TypeVar("T")
 
 _NAMES: Final[dict[type, str]] = {Pod: "*v1.Pod", Node: "*v1.Node", dict: "a decoded object", type(None): "<nil>"}
 
@@ -47,7 +45,7 @@ def queue_if(condition: bool) -> Hint:
     return Hint.QUEUE if condition else Hint.SKIP
 
 
-def before_and_after(kind: type[T], old: Any, new: Any) -> tuple[T | None, T]:
+def before_and_after[T](kind: type[T], old: Any, new: Any) -> tuple[T | None, T]:
     """Return the old and the new object of an event, after a check of their type.
 
     The old one is None if the object was added.
@@ -58,7 +56,7 @@ def before_and_after(kind: type[T], old: Any, new: Any) -> tuple[T | None, T]:
     return optional(kind, old), required(kind, new)
 
 
-def optional(kind: type[T], value: Any) -> T | None:
+def optional[T](kind: type[T], value: Any) -> T | None:
     """Return *value* after checking that it is None or of the type *kind*.
 
     Raises:
@@ -67,7 +65,7 @@ def optional(kind: type[T], value: Any) -> T | None:
     return None if value is None else required(kind, value)
 
 
-def required(kind: type[T], value: Any) -> T:
+def required[T](kind: type[T], value: Any) -> T:
     """Return *value* after checking that it is of the type *kind*.
 
     Raises:

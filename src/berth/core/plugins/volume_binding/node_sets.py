@@ -7,7 +7,7 @@ Source: k8s component-helpers/storage/volume/helpers.go, ``CheckNodeAffinity``.
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 from weakref import WeakValueDictionary
 
 import numpy as np
@@ -38,7 +38,7 @@ class NodeSet:
 
     __slots__ = ("__weakref__", "_finder", "_rows", "_set", "_terms", "layout", "single")
 
-    def __init__(self, finder: "NodeSetFinder", terms: tuple[Term, ...]) -> None:
+    def __init__(self, finder: NodeSetFinder, terms: tuple[Term, ...]) -> None:
         self._finder = finder
         self._terms = terms
         self.layout = _NEVER
@@ -165,10 +165,7 @@ class _OnNodes(Protocol):
     def node_set(self) -> NodeSet | None: ...
 
 
-T = TypeVar("T", bound=_OnNodes)
-
-
-class StorageCandidates(Generic[T]):
+class StorageCandidates[T: _OnNodes]:
     """The volumes or storage capacities that a claim may get, best first.
 
     The list is valid for one scheduling cycle.

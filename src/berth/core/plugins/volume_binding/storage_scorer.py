@@ -31,7 +31,7 @@ class _Use(msgspec.Struct, eq=False):
     counts: Amounts
 
     @classmethod
-    def of(cls, rows: Rows) -> "_Use":
+    def of(cls, rows: Rows) -> _Use:
         return cls(*(np.zeros(len(rows), dtype=np.int64) for _ in range(3)))
 
 

@@ -20,7 +20,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from collections.abc import Set as AbstractSet
 from contextlib import suppress
 from itertools import chain, repeat
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -40,8 +40,6 @@ from berth.core.framework.status import Code, PluginError
 from berth.core.queueing.shortage import NO_FREE_RESOURCES, Access, Freed, Lack
 from berth.core.scheduling.core_state import CoreState
 from berth.core.search.gangs.member_fit_cache import SlotCount
-
-T = TypeVar("T")
 
 
 class CountedShape(NamedTuple):
@@ -74,7 +72,7 @@ class _Slots(NamedTuple):
     rows: Rows
     counts: Amounts
 
-    def without_zeros(self) -> "_Slots":
+    def without_zeros(self) -> _Slots:
         return _Slots(self.rows[self.counts > 0], self.counts[self.counts > 0])
 
 
@@ -415,7 +413,7 @@ class ResourceShortage:
         return bool(total.max() >= self.need.size)
 
 
-def _shared(freed: Freed, key: Hashable, compute: Callable[..., T], *arguments: object) -> T:
+def _shared[T](freed: Freed, key: Hashable, compute: Callable[..., T], *arguments: object) -> T:
     """Return ``compute(*arguments)``, memoized under *key* in *freed*, the record of newly freed resources.
 
     Many pending jobs are checked against the same freed resources, and can share the result.

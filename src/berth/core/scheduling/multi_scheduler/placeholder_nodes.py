@@ -117,7 +117,7 @@ class PlaceholderNodes:
         try:
             with self._cluster.suppose(without=gone), self._cluster.what_if():
                 return finder.schedule(CycleState(progress=Progress((), {})), pod, 0, within=within)
-        except (CycleError, MustWait):  # no evidence that the pod fits, so it gets no placeholder
+        except CycleError, MustWait:  # no evidence that the pod fits, so it gets no placeholder
             return None
 
 

@@ -6,7 +6,7 @@ Each replayed cycle is rolled back. The state thus stays as recorded, and one di
 import math
 from collections.abc import Mapping, Sequence
 from copy import copy
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn
 
 import msgspec
 import numpy as np
@@ -45,8 +45,6 @@ from berth.core.search.gangs.member_extenders import GroupExtenderQueries
 from berth.core.search.nodes.extender_queries import ExtenderQueries, Unanswered, interested
 from berth.core.search.nodes.find_nodes import NodeFinder
 from berth.core.search.trial_placement import unreserve
-
-C = TypeVar("C", bound=ExtenderQueries)
 
 _REPLIES: Final[Mapping[str, Any]] = {"filter": FilterReply, "prioritize": PrioritizeReply, "preempt": PreemptReply}
 _TIME_LIMIT = "a search ended at its time limit"
@@ -200,7 +198,7 @@ class Replayer:
         nodes = {uid: self._cluster.node(name) or Node() for uid, name in inputs.planned.items()}
         return PreemptionRound(victims, (), nodes, math.inf)
 
-    def _answers(self, kind: type[C], line: DecisionLine, pods: Sequence[PodInfo]) -> C | None:
+    def _answers[C: ExtenderQueries](self, kind: type[C], line: DecisionLine, pods: Sequence[PodInfo]) -> C | None:
         configured = self._core.profiles.config.extenders
         if not (configured and any(extenders := interested(configured, each.pod) for each in pods)):
             return None

@@ -60,7 +60,7 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
     def missing(self) -> int:
         return max(0, self.min_count - self.scheduled)
 
-    def with_needed_members(self, chosen: Collection[PodUid] = ()) -> "Leaf":
+    def with_needed_members(self, chosen: Collection[PodUid] = ()) -> Leaf:
         """Return a copy of this PodGroup's search input, with its pending members cut down to those that it needs.
 
         If the *chosen* pods suffice for the group's minimum, they are kept, along with the pods that complete their
@@ -215,7 +215,7 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
         """True if no other search could succeed, so that only a change in the cluster can help."""
         return self.is_counted or all(leaf.cause.is_proven for leaf in self.leaves if leaf.cause)
 
-    def with_remark(self, remark: str) -> "RootDecision":
+    def with_remark(self, remark: str) -> RootDecision:
         """Return a copy with *remark* appended to the failure explanation of each PodGroup."""
         leaves = (
             replace(leaf, cause=leaf.cause and replace(leaf.cause, sentence=f"{leaf.cause.sentence}; {remark}"))

@@ -22,7 +22,7 @@ class Subtree(msgspec.Struct, frozen=True, eq=False):
     """
 
     whole: Leaf
-    children: tuple["Subtree", ...] = ()
+    children: tuple[Subtree, ...] = ()
 
     @property
     def group(self) -> Group:
@@ -37,7 +37,7 @@ class Subtree(msgspec.Struct, frozen=True, eq=False):
         """The least number of further members that the group needs to reach its minimum."""
         return self.whole.missing
 
-    def walk(self) -> Iterator["Subtree"]:
+    def walk(self) -> Iterator[Subtree]:
         yield self
         for child in self.children:
             yield from child.walk()

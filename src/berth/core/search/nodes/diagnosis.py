@@ -150,7 +150,7 @@ class FitError(msgspec.Struct, frozen=True, kw_only=True):
             text += f" {reasons}."
         return f"{text} {self.post_filter_message}" if self.post_filter_message else text
 
-    def with_post_filter_message(self, message: str) -> "FitError":
+    def with_post_filter_message(self, message: str) -> FitError:
         return replace(self, post_filter_message=message)
 
 

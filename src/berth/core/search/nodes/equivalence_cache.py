@@ -11,7 +11,7 @@ the earlier ones.
 from collections import OrderedDict
 from collections.abc import Collection, Hashable, Sequence
 from itertools import takewhile
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.table.nodes import NodeTable
@@ -24,13 +24,11 @@ from berth.core.search.nodes.filter_cache import FilterCache
 from berth.core.search.nodes.filters import CycleError, NumberedFilters, numbered_filters
 from berth.core.search.nodes.score_cache import ScoreCache, WeightedPlugin, narrowest_type
 
-C = TypeVar("C")
-
 CACHED_SIGNATURES: Final = 64  # at 5000 nodes, the filter results of each take up to 72 kB, and raw scores 150 kB
 _LASTING_SCORES: Final = 512  # see `_most_signatures`; at 5000 nodes up to 32 kB each
 
 
-class _Recent(Generic[C]):
+class _Recent[C]:
     """An LRU map from pod signatures to cached plugin results, with at most *most* entries."""
 
     def __init__(self, most: int) -> None:

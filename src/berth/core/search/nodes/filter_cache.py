@@ -41,7 +41,7 @@ class FilterCache:
     """
 
     def __init__(
-        self, filters: NumberedFilters, table: NodeTable, log: ChangeLog, base: "FilterCache | None" = None
+        self, filters: NumberedFilters, table: NodeTable, log: ChangeLog, base: FilterCache | None = None
     ) -> None:
         self.filters: NumberedFilters = filters
         self._base = base

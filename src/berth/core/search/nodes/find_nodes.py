@@ -6,8 +6,6 @@ dry runs without any effect on the decisions of the first one.
 Source: k8s pkg/scheduler/schedule_one.go, ``schedulePod`` and ``findNodesThatFitPod``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Mapping
 from functools import partial
 from itertools import compress

@@ -3,12 +3,10 @@
 Source: k8s apiserver pkg/util/webhook/webhook.go; pkg/authentication/token/cache.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -30,9 +28,6 @@ _BACKOFF_FACTOR: Final = 1.5
 _JITTER: Final = 0.2
 _CREATED: Final = "201"
 
-V = TypeVar("V")
-S = TypeVar("S", bound=msgspec.Struct)
-
 
 class ReviewError(Exception):
     """A review failed or its response is invalid. The text names the kind of review and the reason."""
@@ -51,7 +46,7 @@ class TokenReviewStatus(msgspec.Struct):
     error: str = ""
 
 
-class Reviewer(Generic[S]):
+class Reviewer[S: msgspec.Struct]:
     """Posts reviews of one kind, such as TokenReview, to the API server.
 
     Args:
@@ -125,7 +120,7 @@ class Reviewer(Generic[S]):
                 self._metrics.reviewed(self._name, code, self._clock.monotonic() - began_s)
 
 
-class ReviewCache(Generic[V]):
+class ReviewCache[V]:
     """Caches up to *limit* results, each for its own time. Concurrent requests for one key share a review.
 
     A flood of wrong tokens must not harm the clients that were accepted before. So the results that pass *is_accepted*

@@ -6,8 +6,6 @@ TokenReview. Berth's own commands send caller tokens, which `caller_review` chec
 Source: k8s apiserver pkg/authentication/authenticatorfactory/delegating.go; pkg/authentication/request/.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import math

@@ -6,8 +6,6 @@ with a SubjectAccessReview. Without an API server they are denied.
 Source: k8s apiserver pkg/server/options/authorization.go; plugin/pkg/authorizer/webhook/webhook.go.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from typing import Any, Final

@@ -36,7 +36,7 @@ def caller_claims(token: str) -> Claims | None:
     try:
         _, payload, _ = token.split(".")
         claims = msgspec.json.decode(base64.urlsafe_b64decode(payload + "=="), type=Claims)
-    except (ValueError, RecursionError, msgspec.DecodeError):  # a bearer token need not be a JWT
+    except ValueError, RecursionError, msgspec.DecodeError:  # a bearer token need not be a JWT
         return None
     return claims if any(each.startswith(LEADER_PREFIX) for each in claims.audiences) else None
 

@@ -6,8 +6,6 @@ Changes of both are followed.
 Source: k8s apiserver pkg/server/options/authentication.go; pkg/authentication/request/headerrequest/.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import ssl

@@ -6,8 +6,6 @@ step, and the lines in the log.
 httptools would have no limits and accept malformed requests. ``http.server`` would need a thread per connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging
@@ -183,7 +181,7 @@ class Connection(asyncio.StreamReaderProtocol):
             while await self._exchange(writer, timeout_s):
                 self._http.start_next_cycle()
                 timeout_s = _IDLE_S
-        except (TimeoutError, OSError):
+        except TimeoutError, OSError:
             transport.abort()
         except (h11.RemoteProtocolError, _MalformedError) as error:
             _release(error)  # do not log its text: it quotes the request, which may contain a secret

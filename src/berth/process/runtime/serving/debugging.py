@@ -5,8 +5,6 @@ kube-scheduler's profiles of CPU and memory are specific to Go. For Python, use 
 Source: k8s apiserver pkg/server/routes/profiling.go and flags.go; Go's net/http/pprof.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

@@ -5,8 +5,6 @@ The process opens it early, so that a port in use or a bad certificate ends the 
 Source: k8s cmd/kube-scheduler/app/options/options.go, ``ApplyTo``; apiserver pkg/server/options/.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -5,11 +5,9 @@ The pages have exactly upstream's format, because probes and operators read them
 Source: k8s apiserver pkg/server/healthz/healthz.go.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 
@@ -18,7 +16,7 @@ from berth.process.metrics.health_metrics import HealthMetrics
 
 _LOG = logging.getLogger(__name__)
 
-Check: TypeAlias = Callable[[], str | None]
+type Check = Callable[[], str | None]
 """Returns the failure, or None. It runs for each probe, so it must be quick."""
 
 HEALTHZ: Final = "healthz"

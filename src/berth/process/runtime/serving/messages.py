@@ -1,11 +1,8 @@
 """The request and response types of the HTTPS server's pages."""
 
-from __future__ import annotations
-
 import re
 import ssl
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TypeAlias
 from urllib.parse import parse_qs, unquote, urlsplit
 
 import h11
@@ -82,5 +79,5 @@ class Response(msgspec.Struct, frozen=True):
     headers: Mapping[str, str] = {}
 
 
-PageHandler: TypeAlias = Callable[[Request], Awaitable[Response]]
+type PageHandler = Callable[[Request], Awaitable[Response]]
 """Returns the response to a request."""

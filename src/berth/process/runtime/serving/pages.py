@@ -3,8 +3,6 @@
 Source: k8s cmd/kube-scheduler/app/server.go, ``newEndpointsHandler``; component-base configz, zpages and logs.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final

@@ -8,8 +8,6 @@ Source: k8s apiserver pkg/server/secure_serving.go, pkg/server/config.go (``Defa
 cmd/kube-scheduler/app/server.go (``buildHandlerChain``).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

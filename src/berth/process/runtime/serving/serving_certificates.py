@@ -6,8 +6,6 @@ connections get the new certificate. If that is invalid, the old one stays.
 Source: k8s apiserver pkg/server/options/serving.go; pkg/server/dynamiccertificates/.
 """
 
-from __future__ import annotations
-
 import base64
 import datetime as dt
 import hashlib

@@ -2,11 +2,9 @@
 
 import asyncio
 from collections.abc import Callable, Generator
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from berth.kube.clock import SYSTEM_CLOCK, Clock
-
-T = TypeVar("T")
 
 AT_ONCE_S: Final = 0.05  # saved up between queries, so that a single one need not wait
 SHARE: Final = 0.01  # while pods are being scheduled, queries must hardly lower the rate
@@ -39,7 +37,7 @@ class TimeBudget:
         self._turn = asyncio.Lock()
         self._dry_runs = 0
 
-    async def run(self, steps: Generator[object, None, T], patience_s: float = _PATIENCE_S) -> T:
+    async def run[T](self, steps: Generator[object, None, T], patience_s: float = _PATIENCE_S) -> T:
         """Run *steps* in slices, and return their value. The core handles events between the slices.
 
         Raises:

@@ -3,8 +3,6 @@
 `ServedResource` explains the attributes.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from berth.core.config.releases import MINORS, in_force

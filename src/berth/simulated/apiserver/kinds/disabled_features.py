@@ -3,8 +3,6 @@
 The defaults of objects are those of the newest version.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Final
 

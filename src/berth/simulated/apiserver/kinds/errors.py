@@ -3,8 +3,6 @@
 The wording is kube-apiserver's, because clients branch on the reason and people read the message.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

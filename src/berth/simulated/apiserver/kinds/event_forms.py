@@ -5,8 +5,6 @@ Events are stored as `v1`. The newer API serves the same objects with other fiel
 Source: k8s pkg/apis/events/v1/conversion.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.api.json_objects import JsonObject, section

@@ -12,8 +12,6 @@ patch replaces as a whole.
 Source: the struct tags of the types in k8s.io/api and k8s.io/apimachinery.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from importlib.resources import files
 from typing import Final

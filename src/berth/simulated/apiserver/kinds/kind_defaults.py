@@ -5,8 +5,6 @@ Defaults are set in place, so the caller must own the object.
 Source: k8s pkg/apis/{core,apps,batch,storage,scheduling,resource}/v1/defaults.go and the strategies in pkg/registry.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from typing import Any, Final

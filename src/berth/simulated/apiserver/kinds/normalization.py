@@ -8,8 +8,6 @@ All writes pass through here, so later code can rely on the types.
 Source: k8s apimachinery/pkg/runtime/serializer/json/json.go and sigs.k8s.io/json.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import UTC, datetime

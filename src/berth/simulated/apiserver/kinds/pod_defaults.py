@@ -7,8 +7,6 @@ Source: k8s pkg/apis/core/v1/defaults.go; pkg/registry/core/pod/strategy.go;
 plugin/pkg/admission/defaulttolerationseconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

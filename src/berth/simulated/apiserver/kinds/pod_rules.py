@@ -6,8 +6,6 @@ of an object together. Expects that `pod_defaults` has run.
 Source: k8s pkg/apis/core/validation/validation.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ kube-apiserver returns `500m` for `0.5`, `500m` and the number 0.5. Clients rely
 Source: k8s apimachinery/pkg/api/resource/quantity.go, `CanonicalizeBytes`.
 """
 
-from __future__ import annotations
-
 import re
 from fractions import Fraction
 from functools import lru_cache

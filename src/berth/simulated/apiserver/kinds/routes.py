@@ -5,8 +5,6 @@ This runs for every request, so it uses a table lookup instead of patterns.
 Source: k8s apiserver/pkg/endpoints/request/requestinfo.go.
 """
 
-from __future__ import annotations
-
 from urllib.parse import unquote
 
 import msgspec

@@ -3,8 +3,6 @@
 Source: k8s apimachinery/pkg/api/validate/content, apimachinery/pkg/api/validation/objectmeta.go.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Final

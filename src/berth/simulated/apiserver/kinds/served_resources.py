@@ -3,8 +3,6 @@
 There is one `ServedResource` per group, version and kind. `object_registry` and `admission` act on its attributes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 import msgspec

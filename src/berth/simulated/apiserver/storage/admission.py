@@ -7,8 +7,6 @@ Source: k8s plugin/pkg/admission/{namespace/lifecycle,priority,storage/storagecl
 limitranger}.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

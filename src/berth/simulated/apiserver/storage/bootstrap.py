@@ -1,7 +1,5 @@
 """The initial objects of a cluster: system namespaces and system priority classes."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.simulated.apiserver.kinds.kind_defaults import SYSTEM_PRIORITIES

@@ -5,8 +5,6 @@ Supports names, versions, scope, the status subresource and printer columns. Sch
 Source: k8s apiextensions-apiserver/pkg/apiserver/customresource_handler.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.api.json_objects import JsonObject, items, section, with_condition

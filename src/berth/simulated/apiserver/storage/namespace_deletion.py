@@ -5,8 +5,6 @@ A namespace is removed after its last object. Objects with finalizers delay that
 Source: k8s pkg/controller/namespace/deletion/namespaced_resources_deleter.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from berth.simulated.apiserver.kinds.served_resources import ServedResource

@@ -4,8 +4,6 @@ It sets the server's metadata, checks resource versions, separates status from s
 honour finalizers and grace periods. An `Admission` supplies defaults and validation. Not thread-safe.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import Final, Protocol

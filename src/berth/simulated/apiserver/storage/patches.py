@@ -5,8 +5,6 @@ The original is never modified, but the result may share parts with it.
 jsonpatch does the first type. Merge patches need only a few lines, and no library has strategic ones.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import jsonpatch

@@ -3,8 +3,6 @@
 Source: k8s plugin/pkg/admission/podtopologylabels/admission.go.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.api.json_objects import section

@@ -6,8 +6,6 @@ Source: k8s pkg/registry/core/pod/storage/storage.go (`BindingREST`), pkg/regist
 plugin/pkg/admission/podtopologylabels/admission.go.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

@@ -7,8 +7,6 @@ Objects are JSON dicts. They are not copied, so they must never be modified: a w
 unchanged parts. Not thread-safe.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Callable
 from typing import Final, Literal

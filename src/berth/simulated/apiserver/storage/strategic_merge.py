@@ -5,8 +5,6 @@ The merge keys come from `fields`. A result shares its unchanged parts with the 
 Source: k8s apimachinery/pkg/util/strategicpatch/patch.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

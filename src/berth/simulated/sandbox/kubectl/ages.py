@@ -3,8 +3,6 @@
 Source: k8s apimachinery/pkg/util/duration/duration.go, `HumanDuration`.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from berth.api.json_objects import parse_time

@@ -6,8 +6,6 @@ the schema of a kind. Both are generated from the resource table and the field t
 Source: k8s cli-runtime/pkg/resource/query_param_verifier_v3.go; kubectl/pkg/explain/v2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -3,8 +3,6 @@
 Source: k8s pkg/printers/internalversion/printers.go, `printPod`.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Final
 

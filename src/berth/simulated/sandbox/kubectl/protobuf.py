@@ -6,8 +6,6 @@ needed. Field numbers come from the field table.
 Source: k8s apimachinery/pkg/runtime/serializer/protobuf/doc.go (the envelope), the protobuf encoding.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta

@@ -5,8 +5,6 @@ Called by `api_server`.
 Source: k8s pkg/registry/apps/deployment/storage/storage.go (`ScaleREST`).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.api.json_objects import JsonObject, items, replaced, section

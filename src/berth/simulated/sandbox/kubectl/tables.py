@@ -5,8 +5,6 @@ The Accept header selects the format.
 Source: k8s apiserver/pkg/endpoints/handlers/response.go; apimachinery/pkg/apis/meta/v1/types.go (`Table`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from typing import Final, Literal

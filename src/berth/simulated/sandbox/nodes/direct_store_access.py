@@ -1,7 +1,5 @@
 """`DirectAccess`: the `hollow.KubeletAccess` of the sandbox. It reads the store's log without any encoding."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 
@@ -52,7 +50,7 @@ class DirectAccess:
             return registry.delete(resource, key, options).entry.obj
         raise ValueError(f"a kubelet does no {method}")
 
-    async def watch_pods(self) -> AsyncGenerator[tuple[str, JsonObject], None]:
+    async def watch_pods(self) -> AsyncGenerator[tuple[str, JsonObject]]:
         """Yield all bound pods, and then their changes."""
         collection = self._registry.store.collection(self._pods)
         changed = asyncio.Event()

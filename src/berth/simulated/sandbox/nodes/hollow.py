@@ -4,8 +4,6 @@ The kubelet reports bound pods as running, and removes terminating pods. It work
 serves both the embedded API server and a real one. Tests replace `sleep` and `clock` to avoid waiting.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
@@ -138,7 +136,7 @@ class KubeletAccess(Protocol):
         """
         ...
 
-    def watch_pods(self) -> AsyncGenerator[tuple[str, JsonObject], None]:
+    def watch_pods(self) -> AsyncGenerator[tuple[str, JsonObject]]:
         """Yield all bound pods and then their changes, as pairs of the type of change and the pod."""
         ...
 

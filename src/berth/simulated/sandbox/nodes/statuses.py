@@ -1,7 +1,5 @@
 """The pod statuses that hollow nodes report. Containers never fail."""
 
-from __future__ import annotations
-
 from berth.api.json_objects import JsonObject, items, section, with_condition
 
 

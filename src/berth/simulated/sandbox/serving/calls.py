@@ -1,7 +1,5 @@
 """Requests and responses, and the parsing of bodies and query parameters."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

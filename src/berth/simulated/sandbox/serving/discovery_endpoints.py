@@ -6,8 +6,6 @@ Source: k8s apiserver/pkg/endpoints/discovery, apimachinery/pkg/apis/meta/v1/typ
 k8s.io/api/apidiscovery/v2.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.api.json_objects import JsonObject

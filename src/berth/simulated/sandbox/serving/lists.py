@@ -6,8 +6,6 @@ limited. If a snapshot was dropped, its remaining pages get 410.
 Source: k8s apiserver/pkg/registry/generic/registry/store.go, apiserver/pkg/storage/continue.go.
 """
 
-from __future__ import annotations
-
 import base64
 from collections import OrderedDict
 from typing import Final

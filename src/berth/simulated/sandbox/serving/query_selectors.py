@@ -5,8 +5,6 @@ A selector is parsed once per request into a predicate, which then runs for each
 Source: k8s apimachinery/pkg/labels/selector.go, apimachinery/pkg/fields/selector.go.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any, Final

@@ -3,8 +3,6 @@
 The sandbox's token grants all permissions. If the sandbox has no token, all requests are allowed.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.api.json_objects import JsonObject, section

@@ -1,7 +1,5 @@
 """The pod subresources `binding` and `eviction`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from berth.api.json_objects import JsonObject, section

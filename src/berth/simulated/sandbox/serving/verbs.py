@@ -3,8 +3,6 @@
 Each verb takes a `Call` and returns encoded bytes. `normalization` prepares objects, and `object_registry` stores them.
 """
 
-from __future__ import annotations
-
 from berth.api.json_objects import JsonObject, section, without
 from berth.simulated.apiserver.kinds import errors
 from berth.simulated.apiserver.kinds.normalization import conformed

@@ -6,8 +6,6 @@ encoded lines. If a reader falls behind the log, it loses its connection, as wit
 Source: k8s apiserver/pkg/storage/cacher/cache_watcher.go, apiserver/pkg/endpoints/handlers/watch.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

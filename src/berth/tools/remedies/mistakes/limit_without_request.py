@@ -89,7 +89,7 @@ def _as_written(case: Case) -> JsonObject:
         try:
             written = msgspec.json.decode(applied, type=Pod)
             pod_limits(written)
-        except (msgspec.DecodeError, ValueError):  # anybody can write the annotation, so it may be malformed
+        except msgspec.DecodeError, ValueError:  # anybody can write the annotation, so it may be malformed
             return {}
         return {"kind": "Pod", "spec": msgspec.json.decode(msgspec.json.encode(written.spec))}
     return case.new_manifest

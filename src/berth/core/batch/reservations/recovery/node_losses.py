@@ -47,7 +47,7 @@ class RecentLosses(msgspec.Struct):
         """Return True if a lost pod is still terminating on the node, or has ended there in the last seconds."""
         return any(pod.node_name == node_name and pod.is_recent(now_s) for pod in self.pods.values())
 
-    def without_expired(self, now_s: float) -> "RecentLosses":
+    def without_expired(self, now_s: float) -> RecentLosses:
         return replace(self, pods={uid: pod for uid, pod in self.pods.items() if pod.is_recent(now_s)})
 
     def may_withdraw_crash(self, now_s: float) -> bool:
