@@ -80,6 +80,7 @@ def debian_bases(engine: str, architecture: str) -> dict[str, str]:
     """Images like the two public bases, made from Debian's packages by mmdebstrap.
 
     The one with pip trusts the authorities that this machine trusts, because its pip may have to pass the same proxy.
+    For the same reason, an expired package index is accepted only if this machine's apt accepts it.
     """
     trusted = "/etc/ssl/certs/ca-certificates.crt"
     like_distroless = (
@@ -91,9 +92,10 @@ def debian_bases(engine: str, architecture: str) -> dict[str, str]:
         "PACKAGES": ("--variant=minbase", f"--include={PIP_PACKAGES}", *hooks),
         "BASE": ("--variant=extract", f"--include={RUN_TIME_PACKAGES}", f"--extract-hook={like_distroless}"),
     }
+    of_apt = [f"--aptopt={line}" for line in run("apt-config", "dump", "Acquire::Check-Valid-Until").splitlines()]
     images = {}
     for name, recipe in recipes.items():
-        command = ["mmdebstrap", "--quiet", f"--architectures={architecture}", *recipe, _SUITE]
+        command = ["mmdebstrap", "--quiet", f"--architectures={architecture}", *of_apt, *recipe, _SUITE]
         digest = hashlib.sha256(shlex.join(command).encode()).hexdigest()[:12]
         images[name] = f"localhost/berth-{name.lower()}:{architecture}-{digest}"
         if not run(engine, "images", "--quiet", "--filter", f"reference={images[name]}"):
