@@ -37,8 +37,13 @@ _NOT_SIMULATED: Final[dict[str, Reason]] = {
     "ScaledObject": "autoscaler",
 }
 _UNKNOWN_KIND_REASONS: Final[tuple[Reason, ...]] = ("unknown", "template")  # these are named by KIND.GROUP
+_EXPORT_START: Final = re.compile(rb'\{\s*"(apiVersion|kind)"')
 _OBJECT_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "spec"})
 _ANY_CUSTOM_KIND: Final = ServedResource(group="example.com", kind="Custom", plural="customs")
+
+
+type _Documents = list[tuple[int, Any, Mapping[int, int]]]
+"""Each document's first line, its value, and the lines of its objects by their `id`."""
 
 
 class _Meta(msgspec.Struct, rename="camel"):
@@ -102,11 +107,13 @@ class ManifestReader:
         A file that has only other YAML or JSON is an error, unless *skips_others* is set, as for the files of a folder.
         Raises `InputError` and `TextError`.
         """
-        text, logs = manifest_text(data, name)
-        self.skipped += [Skipped("log", "")] * logs
+        if not (documents := _json_export(data)):
+            text, logs = manifest_text(data, name)
+            self.skipped += [Skipped("log", "")] * logs
+            documents = _documents(text)
         count = self.count
         others: list[tuple[Any, str]] = []
-        for line, document, lines in _documents(text):
+        for line, document, lines in documents:
             for found in self._flattened(document):
                 self._budget.spend("objects", 1, name)
                 obj = _with_kind(found, name)
@@ -321,8 +328,19 @@ def _head(obj: Any, place: str) -> _Head:
     return head
 
 
-def _documents(text: str) -> list[tuple[int, Any, Mapping[int, int]]]:
-    """Parse YAML or JSON. Return each document's first line number, its value, and line numbers by `id` of object."""
+def _json_export(data: bytes) -> _Documents:
+    """Parse a file that is one JSON object of Kubernetes and nothing else. Return no documents for any other file.
+
+    The largest files are of this kind, and each copy of one as text would cost as much memory as its objects.
+    """
+    with suppress(ValueError):  # `_documents` reads what is around the JSON, or reports the error with its line
+        if _EXPORT_START.match(data):
+            return [(1, msgspec.json.decode(repaired(data)), {})]
+    return []
+
+
+def _documents(text: str) -> _Documents:
+    """Parse YAML or JSON."""
     if may_be_json(text):
         with suppress(ValueError):  # `DocumentReader` below reports the error with its line
             return [(line, value, {}) for line, value in json_documents(repaired(text.encode()).decode())]
