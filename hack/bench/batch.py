@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 from e2e.controlplane import build
 from e2e.gobuild import AssetsError
 from e2e.volcano.build import SCHEDULER
-from hack.bench.batch_scene import NODE_CPUS, SCHEDULER_NAME, BatchScene, encoded, set_up
+from hack.bench.batch_scene import NODE_GPUS, SCHEDULER_NAME, BatchScene, encoded, set_up
 from hack.bench.drain import ALL_PODS, Drain, MeasurementError, Target, open_session, running, version_now
 from hack.bench.results import REQUESTS_PER_S
 from hack.bench.run import built_assets, scheduler_configuration
@@ -187,10 +187,10 @@ def arguments(words: Sequence[str] | None = None) -> argparse.Namespace:
     )
     parser.add_argument("--sizes", type=int, nargs="+", default=[1, 20, 500, 5000], help="members of a job, by scene")
     parser.add_argument("--pods", type=int, default=5000, help="of all jobs of a scene")
-    parser.add_argument("--nodes", type=int, default=1000, help=f"each has room for {NODE_CPUS} pods")
+    parser.add_argument("--nodes", type=int, default=1000, help=f"each has room for {NODE_GPUS} pods")
     parser.add_argument("--queues", type=int, default=10, help="the jobs join them in turn")
     parser.add_argument("--large-pods", type=int, default=20_000, help="of one more job, for Berth alone; 0 for none")
-    parser.add_argument("--large-nodes", type=int, default=2000, help="for that job")
+    parser.add_argument("--large-nodes", type=int, default=3000, help="for that job")
     parser.add_argument("--volcano", action="store_true", help="also measure Volcano's scheduler with each of --sizes")
     parser.add_argument("--kubernetes", default=build.DEFAULT_MINOR, choices=build.minors(), help="the servers' minor")
     parser.add_argument("--timeout-s", type=float, default=180.0, help="of one measurement")
@@ -202,8 +202,8 @@ def arguments(words: Sequence[str] | None = None) -> argparse.Namespace:
         ("pods", options.pods, 1, options.nodes),
         ("large-pods", options.large_pods, 0, options.large_nodes),
     ):
-        if not least <= pods <= NODE_CPUS * nodes:
-            parser.error(f"--{flag}: want {least} to {NODE_CPUS * nodes}, which fill {nodes} nodes, got {pods}")
+        if not least <= pods <= NODE_GPUS * nodes:
+            parser.error(f"--{flag}: want {least} to {NODE_GPUS * nodes}, which fill {nodes} nodes, got {pods}")
     for size in options.sizes:
         if size < 1 or options.pods % size:
             parser.error(f"--sizes: want divisors of the {options.pods} pods, got {size}")

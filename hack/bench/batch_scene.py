@@ -1,4 +1,4 @@
-"""The scenes of ``hack.bench.batch``: an empty cluster in which jobs of one size wait.
+"""The scenes of ``hack.bench.batch``: an empty cluster of GPU nodes in racks, in which jobs of one size wait.
 
 The API server stores the first object of each kind. The others are copies of what it stored, written straight into
 etcd, which is several times as fast as a request for each.
@@ -16,15 +16,18 @@ from typing import Final
 
 from e2e.volcano.manager import install_definitions
 from hack.bench.workload import Done, Workload
-from testkit.live.manifests import a_node, a_pod
+from testkit.live.manifests import a_pod
 from testkit.live.pod_groups import VolcanoGroups
+from testkit.live.quotas import GPU, a_gpu_node
 from testkit.servers.client import ApiClient, ApiError, object_path
 from testkit.servers.controlplane import ControlPlane
 
 from berth.api.json_objects import JsonObject
 
 SCHEDULER_NAME: Final = "volcano"
-NODE_CPUS: Final = 16  # a pod asks for one
+NODE_GPUS: Final = 8  # a pod asks for one
+NODES_PER_RACK: Final = 20
+RACK: Final = "example.com/rack"  # as in the guide for GPUs
 PUTS_PER_TRANSACTION: Final = 128  # etcd's limit
 # For so long after a definition is established, the API server delays each creation of its kind by two seconds.
 # Volcano's scheduler creates two Queues when it starts, and must not be charged for that.
@@ -51,9 +54,10 @@ class BatchScene:
 
     def workload(self) -> Workload:
         """The counts, with the first node and the first pod."""
-        node = a_node(_name("node", 0), cpu=str(NODE_CPUS), memory=f"{4 * NODE_CPUS}Gi")
+        node = a_gpu_node(_name("node", 0), NODE_GPUS, labels={RACK: _name("rack", 0)})
         node["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
         pod = a_pod(_name("pod", 0), cpu="1", memory="1Gi", schedulerName=SCHEDULER_NAME)
+        pod["spec"]["containers"][0]["resources"]["limits"] = {GPU: "1"}
         if self.members:
             pod = _GROUPS.join(pod, _name("job", 0))
         return Workload(name="batch", nodes=self.nodes, pods=self.pods, node=node, pod=pod, done=Done.BOUND)
@@ -68,7 +72,8 @@ def set_up(plane: ControlPlane, scene: BatchScene, definitions: Iterable[Path]) 
     members = scene.members or scene.pods
     with ThreadPoolExecutor() as pool:  # so that the delays of new definitions overlap
         fillings = [pool.submit(each, plane, scene) for each in (_add_queues, _add_groups) if scene.members]
-        _copy(plane, api.create(workload.node), ({"node": index} for index in range(1, scene.nodes)))
+        nodes = ({"node": index, "rack": index // NODES_PER_RACK} for index in range(1, scene.nodes))
+        _copy(plane, api.create(workload.node), nodes)
         pods = ({"pod": index, "job": index // members} for index in range(1, scene.pods))
         _copy(plane, api.create(workload.pod), pods)
         for filling in fillings:
@@ -79,7 +84,7 @@ def set_up(plane: ControlPlane, scene: BatchScene, definitions: Iterable[Path]) 
 def _add_queues(plane: ControlPlane, scene: BatchScene) -> None:
     """Queues that deserve equal parts of the cluster. They are open, as Volcano's controller would make them."""
     api = plane.client()
-    deserved = {"cpu": f"{1000 * NODE_CPUS * scene.nodes // scene.queues}m"}
+    deserved = {GPU: str(NODE_GPUS * scene.nodes // scene.queues)}
     created = api.create(_GROUPS.queue(_name("queue", 0), weight=1, deserved=deserved))
     opened = api.put(f"{object_path(created)}/status", {**created, "status": {"state": "Open"}})
     _copy(plane, opened, ({"queue": index} for index in range(1, scene.queues)))

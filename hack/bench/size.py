@@ -20,8 +20,8 @@ from hack.bench.remedies import Json, a_workload, apart, spread
 from testkit.servers.usage import usage_of
 
 
-def workloads(pods: int) -> Iterator[Json]:
-    chance = random.Random(1)
+def workloads(pods: int, seed: int = 1) -> Iterator[Json]:
+    chance = random.Random(seed)
     numbers = count(1)
     while pods > 0:
         number = next(numbers)

@@ -29,8 +29,8 @@ def test_a_job_is_compared_with_as_many_plain_pods_and_a_failure_has_no_figures(
         "| 5000 plain pods | 1000 | Berth | 8.0 | 9.0 | 2.00 | 1.00 |",
         "| 250 x 20 | 1000 | Berth | 10.0 | 11.0 | 3.00 | 1.50 |",
         "| 250 x 20 | 1000 | Volcano | failed |  |  |  |",
-        "| 20 000 plain pods | 2000 | Berth | 30.0 | 40.0 | 1.00 | 1.00 |",
-        "| 1 x 20 000 | 2000 | Berth | 50.0 | 60.0 | 1.25 | 1.25 |",
+        "| 20 000 plain pods | 3000 | Berth | 30.0 | 40.0 | 1.00 | 1.00 |",
+        "| 1 x 20 000 | 3000 | Berth | 50.0 | 60.0 | 1.25 | 1.25 |",
     ]
 
 
@@ -38,7 +38,7 @@ def test_a_job_is_compared_with_as_many_plain_pods_and_a_failure_has_no_figures(
     ("flags", "message"),
     [
         ("--sizes 7", "--sizes: want divisors of the 5000 pods, got 7"),
-        ("--nodes 10", "--pods: want 1 to 160, which fill 10 nodes, got 5000"),
+        ("--nodes 10", "--pods: want 1 to 80, which fill 10 nodes, got 5000"),
         ("--queues 0", "--queues: want at least 1, got 0"),
     ],
 )
@@ -49,7 +49,7 @@ def test_a_scene_that_cannot_be_played_is_refused(flags, message, capsys):
 
 
 def test_the_copied_objects_form_jobs_in_queues_and_all_are_bound(envtest_assets):
-    scene = BatchScene(nodes=10, pods=140, queues=2, members=35)  # more pods than one transaction takes
+    scene = BatchScene(nodes=21, pods=140, queues=2, members=35)  # more pods than one transaction takes
     groups = VolcanoGroups()
     with ControlPlane(envtest_assets, benchmark=True) as plane:
         set_up(plane, scene, OWN_DEFINITIONS)
