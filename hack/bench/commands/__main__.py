@@ -85,18 +85,21 @@ class _KubectlDumper(yaml.CSafeDumper):
 
 
 def write_files(folder: Path, objects: list[Json], nodes: int, seed: int, *, with_yaml: bool) -> None:
-    export = {"apiVersion": "v1", "items": objects, "kind": "List"}
     contents = {
-        "cluster.json": export,
+        "cluster.json": {"apiVersion": "v1", "items": objects, "kind": "List"},
         "gpus.json": [a_gpu_node(f"node-{index}", GPUS_PER_NODE) for index in range(TABLE_NODES)],
         "services.json": list(workloads(nodes, seed)),
         "pod.json": a_pod("copy", cpu="4"),
     }
     for name, content in contents.items():
-        (folder / name).write_text(json.dumps(content, indent=4, sort_keys=True), "utf-8")
+        with (folder / name).open("w", encoding="utf-8") as file:
+            json.dump(content, file, indent=4, sort_keys=True)
     if with_yaml:
         with (folder / "cluster.yaml").open("w", encoding="utf-8") as file:
-            yaml.dump(export, file, _KubectlDumper)
+            file.write("apiVersion: v1\nitems:\n")
+            for each in objects:  # PyYAML's tree of a whole cluster would not fit into memory
+                yaml.dump([each], file, _KubectlDumper)
+            file.write("kind: List\n")
     (folder / "jobs.csv").write_text("".join(job_table(nodes, TABLE_NODES * GPUS_PER_NODE, seed)), "utf-8")
     config = yaml.safe_load(CONFIG.read_text("utf-8"))
     config["profiles"].append({"schedulerName": "default-scheduler"})
