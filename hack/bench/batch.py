@@ -187,7 +187,7 @@ def arguments(words: Sequence[str] | None = None) -> argparse.Namespace:
     )
     parser.add_argument("--sizes", type=int, nargs="+", default=[1, 20, 500, 5000], help="members of a job, by scene")
     parser.add_argument("--pods", type=int, default=5000, help="of all jobs of a scene")
-    parser.add_argument("--nodes", type=int, default=1000, help=f"each has room for {NODE_GPUS} pods")
+    parser.add_argument("--nodes", type=int, default=1000, help=f"each has {NODE_GPUS} GPUs, one for each pod")
     parser.add_argument("--queues", type=int, default=10, help="the jobs join them in turn")
     parser.add_argument("--large-pods", type=int, default=20_000, help="of one more job, for Berth alone; 0 for none")
     parser.add_argument("--large-nodes", type=int, default=3000, help="for that job")

@@ -64,9 +64,9 @@ class GeneratedCluster:
         node = node_of(index)
         name = node["metadata"]["name"]
         if index % 10 == 0:
-            room = {"cpu": "96", "memory": "768Gi", GPU: str(GPUS_PER_NODE)}
+            size = {"cpu": "96", "memory": "768Gi", GPU: str(GPUS_PER_NODE)}
             taints = [{"key": GPU, "effect": "NoSchedule"}]
-            node = merge_patch(node, {"spec": {"taints": taints}, "status": {"capacity": room, "allocatable": room}})
+            node = merge_patch(node, {"spec": {"taints": taints}, "status": {"capacity": size, "allocatable": size}})
             self._gpu_nodes.append(name)
         else:
             self._free_nano[name] = nano_value(node["status"]["allocatable"]["cpu"])
@@ -89,8 +89,8 @@ class GeneratedCluster:
         template = pod_of("", next(self._applications))
         owner = self._add_owners(template, replicas)
         asked_nano = sum(nano_value(it["resources"]["requests"]["cpu"]) for it in template["spec"]["containers"])
-        with_room = [name for name, free_nano in self._free_nano.items() if free_nano >= asked_nano]
-        nodes = self._chance.sample(with_room, min(replicas, len(with_room)))
+        feasible = [name for name, free_nano in self._free_nano.items() if free_nano >= asked_nano]
+        nodes = self._chance.sample(feasible, min(replicas, len(feasible)))
         for index in range(replicas):
             node = nodes[index] if index < len(nodes) else ""
             if node:

@@ -76,8 +76,8 @@ def test_annotations_may_name_types_that_only_a_type_checker_imports():
 
     class Typed(Plugin):
         args: Limit
-        client: Unimported  # noqa: F821
+        client: Unimported  # noqa: F821 - the name must be undefined
 
-        def filter(self, _pod: Unimported, _node: Unimported) -> None: ...  # noqa: F821
+        def filter(self, _pod: Unimported, _node: Unimported) -> None: ...  # noqa: F821 - the same
 
     check_plugin(Typed, rounds=1)

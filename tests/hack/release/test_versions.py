@@ -43,7 +43,7 @@ def test_the_pages_name_the_python_of_the_package(page):
 
 
 CHOICES = {
-    "python3 if it suits": ({"python3": PYTHON, f"python{PYTHON}": PYTHON}, "python3"),
+    "python3 if it is supported": ({"python3": PYTHON, f"python{PYTHON}": PYTHON}, "python3"),
     "another if python3 is too new": ({"python3": "3.99", f"python{PYTHON}": PYTHON}, f"python{PYTHON}"),
     "another if python3 is too old": ({"python3": "3.9", f"python{PYTHON}": PYTHON}, f"python{PYTHON}"),
 }
