@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.reports.causes_text import causes_text
@@ -14,7 +14,13 @@ if TYPE_CHECKING:
 ShowCause = Callable[[Explanation | Overview], None]
 
 
-def show_nothing(_found: object) -> None:
+class ShowStep(Protocol):
+    """Names the present step. With the share of the work that is done, from 0 to 1, it also shows the time left."""
+
+    def __call__(self, step: str, share_done: float | None = None, /) -> None: ...
+
+
+def show_nothing(_found: object, _share_done: float | None = None) -> None:
     """Do nothing. This stands in for a function that shows progress."""
 
 
@@ -27,7 +33,7 @@ def _line_for(output: str) -> StatusLine | None:
 
 
 @contextmanager
-def step_line(output: str, first: str) -> Iterator[Callable[[str], None]]:
+def step_line(output: str, first: str) -> Iterator[ShowStep]:
     """Yield a function that names the present step of the work, after the *first*. *output* is the answer's format."""
     if (line := _line_for(output)) is None:
         yield show_nothing
@@ -42,15 +48,15 @@ class Steps:
 
     def __init__(self, output: str) -> None:
         self._output = output
-        self._show: Callable[[str], None] = show_nothing
+        self._show: ShowStep = show_nothing
 
     @contextmanager
     def shown(self, first: str) -> Iterator[None]:
         with step_line(self._output, first) as self._show:
             yield
 
-    def trying(self, what: str) -> None:
-        self._show(f"Trying {what}")
+    def trying(self, what: str, share_done: float | None = None) -> None:
+        self._show(f"Trying {what}", share_done)
 
 
 @contextmanager

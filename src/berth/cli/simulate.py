@@ -4,7 +4,7 @@ import shlex
 import shutil
 import sys
 from argparse import Namespace
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import redirect_stdout
 from functools import partial
 from itertools import zip_longest
@@ -19,7 +19,7 @@ from berth.cli.html_output import simulation_html
 from berth.cli.move_planning import check_plan_options, print_plan
 from berth.cli.parsers.simulate import OUTPUTS, WAITS, simulate_parser
 from berth.cli.plugin_debugging import watching_plugins
-from berth.cli.progress_line import step_line
+from berth.cli.progress_line import ShowStep, step_line
 from berth.cli.shared_flags import DEFAULT_CONFIG, SOURCES_HELP
 from berth.cli.simulate_advice import next_step
 from berth.cli.source_options import config_of_copy, read_sources
@@ -191,9 +191,9 @@ def _warn(text: str) -> None:
     print(safe(text), file=sys.stderr)
 
 
-def _progress(show: Callable[[str], None], run: str) -> Progress:
+def _progress(show: ShowStep, run: str) -> Progress:
     show(f"{run}: placing the first pods")
-    return lambda at_s, waiting: show(f"{run}: {time_text(at_s)} simulated, {waiting} waiting")
+    return lambda at_s, waiting, share: show(f"{run}: {time_text(at_s)} simulated, {waiting} waiting", share)
 
 
 def _failing_kinds(options: Namespace, snapshot: Snapshot) -> list[str]:

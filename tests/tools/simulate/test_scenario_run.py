@@ -3,7 +3,14 @@ from testkit.live.device_claims import a_device_claim, a_device_class, a_slice
 from testkit.simulations import free_cpu, printed, run_of, simulated, waits
 from testkit.worlds import a_workload, ended
 
+from berth.simulated.worlds.simulated_cluster import Timing
+from berth.simulated.worlds.snapshot import Snapshot
+from berth.simulated.worlds.time_annotations import ARRIVES_AFTER
 from berth.testing import a_node, a_pod, a_pod_group, an_object
+from berth.testing.world_api import manifest_of
+from berth.testing.world_config import world_config
+from berth.tools.simulate.scenario import Scenario
+from berth.tools.simulate.scenario_run import ScenarioRun
 
 
 @pytest.mark.slow
@@ -73,3 +80,14 @@ def test_a_pod_that_comes_again_gets_other_devices() -> None:
     existing = ended(a_node(), a_device_class(), a_slice("n1", "gpu-0"), template, app).snapshot().objects
     for flags in ("--anew --set node/n1:unschedulable=true", "--drain n1", "--remove node/n1"):
         assert [each.node for each in run_of(f"--add-nodes 1 {flags}", *existing).bound] == ["new-1"]
+
+
+@pytest.mark.parametrize(("until_s", "shares"), [(None, [0, 0.25, 0.5, 0.75, 1]), (250, [0, 0.4, 0.5, 0.8, 1])])
+def test_progress_is_the_share_of_arrivals_or_of_the_time_until_the_end(until_s, shares) -> None:
+    pods = [a_pod(f"pod-{at_s}", annotations={ARRIVES_AFTER: f"{at_s}s"}) for at_s in (100, 200, 300, 400)]
+    snapshot = Snapshot(list(map(manifest_of, (a_node(), *pods))))
+    scenario = Scenario(until_s=until_s, timing=Timing(is_annotated=True))
+    seen = []
+    config = world_config((), {}, None, None, {})
+    ScenarioRun(snapshot, config, scenario, 0, lambda _at_s, _waiting, share: seen.append(share)).to_end()
+    assert list(dict.fromkeys(seen)) == shares

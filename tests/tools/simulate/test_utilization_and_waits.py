@@ -1,4 +1,5 @@
 import json
+import re
 from functools import partial
 from xml.etree import ElementTree as ET
 
@@ -302,4 +303,4 @@ def test_only_a_terminal_shows_progress(monkeypatch, capsys):
     monkeypatch.setattr("berth.cli.status_line._QUIET_S", 0)
     monkeypatch.setattr("berth.cli.status_line.Console", partial(Console, force_terminal=True, _environ={}))
     assert printed("", *QUEUE) == text
-    assert "default: 4h simulated, 0 waiting" in capsys.readouterr().err
+    assert re.search(r"default: 4h simulated, 0 waiting \(\d+ s, 100 %\)", capsys.readouterr().err)

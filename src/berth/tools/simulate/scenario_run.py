@@ -34,7 +34,8 @@ from berth.tools.simulate.results import DrainedNode, FailedJob, Moment, PodStep
 from berth.tools.simulate.scenario import Scenario, ScenarioEdits
 from berth.tools.simulate.utilization_and_waits import TimeMeter
 
-Progress = Callable[[float, int], None]  # gets the virtual time since the start, and the number of waiting pods
+Progress = Callable[[float, int, float | None], None]
+"""Gets the elapsed virtual time, the number of waiting pods, and the share of the run that is done, if known."""
 
 _LONGEST_DEFERRAL_S: Final = 25 * 3600.0  # retry this long after the last pod event, to cover daily schedules
 _MAX_NOT_BEFORE_S: Final = 32 * 86400.0  # a `not_before` that keeps being postponed must not keep a run alive
@@ -59,6 +60,7 @@ class ScenarioRun:
         self._progress = progress
         self._scenario = scenario
         self._seed = seed
+        self._until_s = math.inf if scenario.until_s is None else scenario.until_s
         self._edits = ScenarioEdits(scenario)
         if scenario.timing.pods_end and scenario.until_s is None:
             check_completions(snapshot, all_jobs_end=scenario.timing.job_takes_s is not None)
@@ -75,6 +77,8 @@ class ScenarioRun:
         self.timeline: list[Moment] = []
         self.notes = self._edits.notes
         self._start_s = self.world.now_s
+        self._all_arrivals = sum(len(each.manifests) for each in self._arrivals if each.at_s <= self._until_s)
+        self._arrived = 0
         # The number of pod events and the time at which only user plugins could still cause a change.
         self._quiescent_at = -1, 0.0
         self._to_evict: dict[str, list[JsonObject]] = {}  # by drained node
@@ -115,7 +119,7 @@ class ScenarioRun:
             self._add(new_nodes)
         self._let_pods_arrive(failing, pod_order)
         self._begin_drains(drained)
-        until_s = math.inf if scenario.until_s is None else scenario.until_s
+        until_s = self._until_s
         changes = [(at_s, partial(self._apply, manifests)) for at_s, manifests in self._arrivals]
         if scenario.nodes_after_s:
             changes.append((scenario.nodes_after_s, partial(self._add, new_nodes)))
@@ -163,6 +167,7 @@ class ScenarioRun:
             except InputError as error:
                 place = self.world.source.places.get(title_of(manifest))
                 raise InputError(f"{place}: {error}" if place else str(error)) from error
+        self._arrived += len(manifests)
         self._minimums += minimums_in(manifests, self.world.source)
         self._autoscale()
 
@@ -177,7 +182,16 @@ class ScenarioRun:
         if self.meter:
             self.meter.look()
         if self._progress:
-            self._progress(self.elapsed_s, len(self.world.cluster.unscheduled) + unsubmitted)
+            waiting = len(self.world.cluster.unscheduled) + unsubmitted
+            self._progress(self.elapsed_s, waiting, self._share_done(waiting))
+
+    def _share_done(self, waiting: int) -> float | None:
+        """Estimate the progress from what has yet to arrive or start, since that takes most of the computing time."""
+        total = self.timeline[0].waiting + self._all_arrivals
+        if not total:
+            return None
+        left = waiting + self._all_arrivals - self._arrived
+        return min(max(1 - left / total, self.elapsed_s / (self._until_s or math.inf)), 1.0)
 
     def _let_pods_arrive(self, failing: Sequence[JsonObject], pod_order: Sequence[str]) -> None:
         """Remove the *failing* nodes, and submit the pending pods to the scheduler in the scenario's order.

@@ -143,7 +143,7 @@ class SizeSearch:
         return self._new_attempt(Prepared(self._snapshot), self._shape, order, count, run)
 
     def _new_attempt(self, sources: Prepared, shape: NodeShape, order: Order, count: int, run: int) -> Attempt:
-        def show_progress(_at_s: float, waiting: int) -> None:
+        def show_progress(_at_s: float, waiting: int, _share_done: float | None) -> None:
             self._on_try(f"{counted(count, 'node')}: {counted(waiting, 'pod')} left to place")
 
         self._on_try(counted(count, "node"))
