@@ -90,5 +90,5 @@ def _is_evaluated_per_node(
         and all(each.name in by_spec or each.name in skipped_filters for each in profile.filter)
         and not any(profile.traits[each.name].is_users for each in profile.post_filter)
         and not (core.queue.settings.extenders or cluster.preemptions.policy.has_queues)
-        and not any(group.placed for group in cluster.groups)
+        and not cluster.groups.placed
     )

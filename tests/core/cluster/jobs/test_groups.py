@@ -92,3 +92,28 @@ def test_a_group_in_a_malformed_tree_stands_alone(parents: list[str | None], roo
     for group in list(groups):
         cluster.objects.remove(group.kind, group.name, "default")
     assert not list(groups)
+
+
+def test_the_index_of_placed_groups_equals_a_scan_after_each_change() -> None:
+    cluster, groups = with_groups()
+    for name in "ab":
+        cluster.objects.put(POD_GROUP, a_group(name, 1))
+    first = a_member("first", "b", on="n1")
+    second = a_member("second", "b", on="n1")
+    labelled = a_pod("labelled", labels={GROUP_LABEL: "custom"}, on="n1")
+    changes = (
+        lambda: cluster.add_pod(first),
+        lambda: cluster.add_pod(second),
+        lambda: cluster.assume(cluster.info(a_member("assumed", "a")), "n1"),
+        lambda: cluster.add_pod(labelled),
+        lambda: groups.switch_on(groups.kinds, {"default-scheduler": [Form.CUSTOM]}, max_depth=4),
+        lambda: groups.switch_on(groups.kinds, {}, max_depth=4),
+        lambda: cluster.remove_pod(first),
+        lambda: cluster.remove_pod(second),
+    )
+    sizes = []
+    for change in changes:
+        change()
+        assert groups.placed_by_arrival() == [group for group in groups if group.placed]
+        sizes.append(len(groups.placed))
+    assert sizes == [1, 1, 2, 2, 3, 2, 2, 1]

@@ -14,11 +14,13 @@ class GroupTrees:
     """The base class of `Groups` that stores the groups, and only reads them.
 
     Attributes:
+        placed: the groups that have a placed member, in no fixed order. The PodGroups of finished jobs may be far more.
         max_depth: the number of levels that a valid tree may have.
     """
 
     def __init__(self) -> None:
         self._groups: dict[GroupKey, Group] = {}
+        self.placed = set[Group]()
         self.max_depth = 1
 
     def __iter__(self) -> Iterator[Group]:
@@ -26,6 +28,9 @@ class GroupTrees:
 
     def get(self, key: GroupKey) -> Group | None:
         return self._groups.get(key)
+
+    def placed_by_arrival(self) -> list[Group]:
+        return sorted(self.placed, key=attrgetter("arrival"))
 
     def ancestry(self, group: Group) -> list[Group]:
         """Return the group and its ancestors, bottom up. The list stops at a cycle or after `max_depth + 1` groups."""

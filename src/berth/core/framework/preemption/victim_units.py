@@ -96,7 +96,7 @@ def members_of(groups: Groups, whole: Group) -> list[PodInfo]:
 def group_priorities(cluster: Cluster) -> Callable[[PodInfo], int] | None:
     """Return a function for the priority that a pod has as a victim, or None if each pod has its own."""
     groups = cluster.groups
-    if not (groups.kinds and any(group.placed and not group.form.is_custom for group in groups)):
+    if not (groups.kinds and any(not group.form.is_custom for group in groups.placed)):
         return None  # the members of custom groups keep their own
     of_group = cache(partial(_membership, groups))
 
@@ -269,7 +269,7 @@ def dry_run_by_node(
     protected: Collection[PodUid] = (),
 ) -> DryRun:
     """Find the victims for one pod on each node in *rows*. A faster path applies if no pod group is running."""
-    if any(group.placed for group in cluster.groups):
+    if cluster.groups.placed:
         return select_units(victim_units(cluster, ranking, ranks, protected=protected), statuses, budgets, rows)
     ranked = ranking.evictable(ranks, rows, {*cluster.preemptions.stuck, *protected})
     return select_victims(ranked, statuses, budgets.covering(ranked.pods, ranked.ranks))

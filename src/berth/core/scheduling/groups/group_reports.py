@@ -12,6 +12,7 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``updatePodGroupCondition``.
 import math
 import re
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import Final
 
 import msgspec
@@ -220,7 +221,8 @@ class GroupReports:
         A status update is queued for each. The previous leader may have stopped between the bindings and the write of
         the condition.
         """
-        for group in self._groups:
+        with_members = {group for leaf in self._groups.placed for group in self._groups.ancestry(leaf)}
+        for group in sorted(with_members, key=attrgetter("arrival")):
             if not group.form.is_custom and not _is_true(self._shown(group)) and self._runs(group):
                 member = next((each for leaf in self._groups.leaves(group) for each in leaf.placed.values()), None)
                 if member and (profile := member.info.pod.spec.scheduler_name) in self._core.profiles.by_name:
