@@ -7,13 +7,11 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Final
 
-import msgspec
-
 from berth.api.json_objects import JsonObject, items, parse_time, rfc3339, section, with_condition
-from berth.api.selectors import LabelSelector, compile_label_selector
 from berth.simulated.controllers.plan import Plan
 from berth.simulated.controllers.pods import is_terminating, phase, ready_since
 from berth.simulated.controllers.revisions import share
+from berth.simulated.controllers.selectors import selector_of
 from berth.simulated.controllers.state import ControllerCache, controller_of
 
 _EVICTION_S: Final = 120  # an evicted pod counts as gone for this long, even if it has no deletionTimestamp yet
@@ -51,7 +49,7 @@ def reconcile(budget: JsonObject, state: ControllerCache, now: datetime) -> Plan
 
 def covers(budget: JsonObject) -> Callable[[JsonObject], bool]:
     """Return a function that tells whether the budget's selector matches a pod. It does not check the namespace."""
-    selector = compile_label_selector(msgspec.convert(section(budget, "spec").get("selector"), LabelSelector | None))
+    selector = selector_of(budget)
     return lambda pod: selector.matches(section(pod["metadata"], "labels"))
 
 

@@ -8,11 +8,9 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any, Final
 
-import msgspec
-
 from berth.api.json_objects import JsonObject, items, parse_time, section
-from berth.api.selectors import LabelSelector, compile_label_selector
 from berth.simulated.controllers.plan import Plan
+from berth.simulated.controllers.selectors import selector_of
 from berth.simulated.controllers.state import controller_of
 
 _PHASES: Final = {"Pending": 0, "Unknown": 1, "Running": 2}
@@ -26,7 +24,7 @@ def claimed(plan: Plan, kind: str) -> list[JsonObject]:
     to the plan.
     """
     owner = plan.obj
-    selector = compile_label_selector(msgspec.convert(owner["spec"].get("selector"), LabelSelector | None))
+    selector = selector_of(owner)
     uid = owner["metadata"]["uid"]
     namespace = owner["metadata"]["namespace"]
     leaves = is_terminating(owner)
