@@ -12,7 +12,7 @@ import numpy as np
 
 from berth.api.quantity import QuantityError
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.columns import Indices, Rows
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.node_reservations import NodeReservation, NodeReservations
 from berth.core.cluster.table.nodes import NodeTable
@@ -21,6 +21,8 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.pending_reports import ReportKind, Reports
 
 _REPORT_AFTER_S: Final = 1.0  # by then, a gang that is merely finishing pod by pod has no reservation left
+
+_Requests = tuple[tuple[str, int], ...]
 
 
 class _Index(NamedTuple):
@@ -48,6 +50,8 @@ class BlockedByReservation:
         self._reports = reports
         self._clock = clock
         self._index = _Index(None, np.zeros(0, dtype=np.intp), ())
+        self._with_free_key: object = None
+        self._with_free: dict[_Requests, list[int]] = {}
         self._rejected: dict[str, QueueEntry] = {}
         self._not_retried: dict[str, QueueEntry] = {}
         self._outdated: dict[str, QueueEntry] = {}
@@ -106,12 +110,8 @@ class BlockedByReservation:
     def with_free_resources_for(self, table: NodeTable, pods: Sequence[PodInfo]) -> set[NodeReservation]:
         """Return the reservations on nodes that have enough free resources for at least one of *pods*."""
         self._refresh_index(table)
-        index = self._index
-        return {
-            index.virtual_pods[at][0]
-            for pod in _samples(pods)
-            for at in _with_free_resources(table, index.rows, pod).tolist()
-        }
+        virtual_pods = self._index.virtual_pods
+        return {virtual_pods[at][0] for pod in _samples(pods) for at in self._with_free_resources(table, pod)}
 
     def _refresh_index(self, table: NodeTable) -> None:
         if self._index.key != (key := (self._reservations.version, table.membership)):
@@ -121,7 +121,7 @@ class BlockedByReservation:
         self, table: NodeTable, pods: Iterable[PodInfo], excused: Callable[[NodeReservation], object]
     ) -> NodeReservation | None:
         for pod in pods:
-            for index in map(int, _with_free_resources(table, self._index.rows, pod)):
+            for index in self._with_free_resources(table, pod):
                 reservation, virtual_pod = self._index.virtual_pods[index]
                 if reservation.is_for(pod) or excused(reservation):
                     continue
@@ -129,6 +129,22 @@ class BlockedByReservation:
                 if is_blocked and matches_node_constraints(table, self._index.rows.item(index), pod):
                     return reservation
         return None
+
+    def _with_free_resources(self, table: NodeTable, pod: PodInfo) -> list[int]:
+        """Return the positions in the index of the virtual pods whose nodes have enough free resources for *pod*.
+
+        One finished pod causes many failed attempts and reports, so equal requests share the result.
+        """
+        try:
+            requests = tuple(each for each in pod.asked.items() if each[1])
+        except QuantityError:  # its attempt has reported that
+            return []
+        if self._with_free_key != (key := (self._index.key, table.mark())):
+            self._with_free_key = key
+            self._with_free = {}
+        if requests not in self._with_free:
+            self._with_free[requests] = np.flatnonzero(slots_on_nodes(table, self._index.rows, dict(requests))).tolist()
+        return self._with_free[requests]
 
 
 def _samples(pods: Sequence[PodInfo]) -> Iterable[PodInfo]:
@@ -144,11 +160,3 @@ def _index_of(key: object, reservations: NodeReservations, table: NodeTable) -> 
                 rows.append(row)
                 virtual_pods.append((reservation, virtual_pod))
     return _Index(key, np.array(rows, dtype=np.intp), virtual_pods)
-
-
-def _with_free_resources(table: NodeTable, rows: Rows, pod: PodInfo) -> Indices:
-    """Return the positions in *rows* of the nodes that have enough free resources for *pod*."""
-    try:
-        return np.flatnonzero(slots_on_nodes(table, rows, {name: asked for name, asked in pod.asked.items() if asked}))
-    except QuantityError:  # its attempt has reported that
-        return rows[:0]
