@@ -1,14 +1,14 @@
 """The conditions and events of groups."""
 
 import pytest
-from testkit.builders.groups import a_group, a_member, members_of
+from testkit.builders.groups import a_composite, a_group, a_member, members_of
 from testkit.drivers.group_bindings import HeldGroupBindings
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.scheduler_core import DEFAULT
 from testkit.live import manifests
 from testkit.live.pod_groups import BuiltInGroups, CustomGroups, members
 
-from berth.core.cluster.jobs.group_kinds import POD_GROUP
+from berth.core.cluster.jobs.group_kinds import COMPOSITE_POD_GROUP, POD_GROUP
 from berth.core.messages.core_events import WriteResult
 from berth.testing.builders import a_node
 
@@ -83,6 +83,15 @@ def test_a_new_leader_marks_its_own_running_groups(scheduler: str, statuses: lis
     world.add(*members_of("g", 2, on="n0", spec={"scheduler_name": scheduler})).tick()
     assert not world.unanswered  # a standby gets no ScheduleOne
     assert [each.status for each in world.run(70).conditions] == statuses
+
+
+def test_a_new_leader_marks_the_composite_above_a_running_group() -> None:
+    world = HeldGroupBindings()
+    world.put(COMPOSITE_POD_GROUP, a_composite("top", 1))
+    world.put(POD_GROUP, a_group("g", 2, parent="top"))
+    world.add(*members_of("g", 2, on="n0")).tick()
+    marked = [each.type for each in world.run(70).conditions if each.status == "True"]
+    assert marked == ["CompositePodGroupInitiallyScheduled", "PodGroupInitiallyScheduled"]
 
 
 @pytest.mark.parametrize("form", [BuiltInGroups(), CustomGroups()], ids=["built-in", "custom"])
