@@ -55,9 +55,14 @@ FROM_FILES = {
     "`dump --hide-names`": "berth dump cluster.dump --hide-names -o hidden.dump",
     "`why POD`": f"berth why {_POD} cluster.dump",
     "`why -A`": "berth why -A cluster.dump",
+    "`why -f`": "berth why -f pod.json cluster.dump",
+    "`why -A -o html`": "berth why -A cluster.dump -o html",
+    "`ui`, until it serves": "berth ui cluster.dump",
     "`simulate`": "berth simulate cluster.dump",
+    "`simulate --anew`": "berth simulate cluster.dump --anew",
     "`simulate --drain`": "berth simulate cluster.dump --drain node-1",
     "`simulate --until-full`": "berth simulate cluster.dump --until-full pod.json",
+    "`simulate --empty-nodes 3`": "berth simulate cluster.dump --empty-nodes=3 -o plan.yaml",
     "`simulate`, a table of jobs": "berth simulate gpus.json jobs.csv",
     "`size`": "berth size services.json --node cpu=8,memory=32Gi",
 }
@@ -68,7 +73,15 @@ LIVE = {
     "`why POD`, live": f"berth why {_POD} {_WITH}",
     "`why -A`, live": f"berth why -A {_WITH}",
     "`simulate --drain`, live": f"berth simulate live --drain node-1 {_WITH}",
+    "`simulate --empty-nodes 3`, live": f"berth simulate live --empty-nodes=3 {_WITH} -o live-plan.yaml",
+    "`move --dry-run`, live": f"berth move live-plan.yaml --dry-run {_WITH}",
+    "`release-holds`, live": "berth release-holds",
+    "`doctor`, live": "berth doctor --config running.yaml",
+    "`shadow --for 10s`, live": f"berth shadow --for 10s --delay 1s {_WITH}",
+    "`run --record`, live, until it is idle": "berth run --config running.yaml --secure-port 0 --record records",
+    "`replay` of that live run": "berth replay records",
 }
+_SERVERS = "ui", "run"
 _PROGRAMS = {"python": sys.executable, "berth": str(Path(sys.executable).with_name("berth"))}
 _CREATION_ORDER = "Namespace", "Node", "Queue", "PodGroup", "Deployment", "ReplicaSet", "Job", "Pod"
 
@@ -106,6 +119,12 @@ def write_files(folder: Path, objects: list[Json], nodes: int, seed: int, *, wit
     (folder / "scheduler.yaml").write_text(json.dumps(config), "utf-8")
 
 
+def write_running_config(folder: Path, kubeconfig: str) -> None:
+    config = json.loads((folder / "scheduler.yaml").read_text("utf-8"))
+    config |= {"clientConnection": {"kubeconfig": kubeconfig}, "leaderElection": {"leaderElect": False}}
+    (folder / "running.yaml").write_text(json.dumps(config), "utf-8")
+
+
 def create_all(api: ApiClient, objects: list[Json]) -> None:
     """Create exported objects. Each gets a new UID, and a running pod gets its status. Raises `ApiError`."""
     new_uids = {}
@@ -128,7 +147,8 @@ def costs(rows: Mapping[str, str], folder: Path, kubeconfig: str, limit_s: int) 
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as small_parent:
         for name, command in rows.items():
             program, *words = shlex.split(command)
-            yield name, small_parent.submit(cost_of, [_PROGRAMS[program], *words], folder, kubeconfig, limit_s).result()
+            arguments = [_PROGRAMS[program], *words], folder, kubeconfig, limit_s
+            yield name, small_parent.submit(cost_of, *arguments, serves=words[0] in _SERVERS).result()
 
 
 def measure(nodes: int, options: argparse.Namespace) -> Iterator[tuple[str, Cost]]:
@@ -143,6 +163,7 @@ def measure(nodes: int, options: argparse.Namespace) -> Iterator[tuple[str, Cost
         if live:
             with ControlPlane(built_assets(options.kubernetes), benchmark=True) as plane:
                 create_all(plane.client(), objects)
+                write_running_config(folder, str(plane.admin_kubeconfig))
                 yield from costs(live, folder, str(plane.admin_kubeconfig), options.limit_s)
 
 

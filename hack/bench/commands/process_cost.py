@@ -4,9 +4,14 @@ import os
 import resource
 import signal
 import subprocess
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
+
+_STOPPED = 1, 128 + signal.SIGTERM  # as kube-scheduler does, `berth run` without a lease ends with 1
+_IDLE_S = 3
+_IDLE_TICKS = 6  # of CPU time in `_IDLE_S`, at 100 ticks a second
 
 
 class Cost(NamedTuple):
@@ -17,8 +22,11 @@ class Cost(NamedTuple):
     failure: str
 
 
-def cost_of(command: Sequence[str], folder: Path, kubeconfig: str, limit_s: int) -> Cost:
-    """Run a *command* in *folder*, and kill it after *limit_s* seconds of CPU time."""
+def cost_of(command: Sequence[str], folder: Path, kubeconfig: str, limit_s: int, *, serves: bool = False) -> Cost:
+    """Run a *command* in *folder*, and kill it after *limit_s* seconds of CPU time.
+
+    A command that *serves* never ends, so it is stopped once it is idle.
+    """
     log = folder / "command.log"
     environment = os.environ | {"KUBECONFIG": kubeconfig}
     with (
@@ -26,10 +34,23 @@ def cost_of(command: Sequence[str], folder: Path, kubeconfig: str, limit_s: int)
         subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.DEVNULL, stderr=errors) as child,
     ):
         resource.prlimit(child.pid, resource.RLIMIT_CPU, (limit_s, limit_s))
+        if serves:
+            _wait_until_idle(child.pid)
+            os.kill(child.pid, signal.SIGTERM)
         _, status, usage = os.wait4(child.pid, 0)
     failure = ""
     if (code := os.waitstatus_to_exitcode(status)) == -signal.SIGKILL:
         failure = "killed"
-    elif code:
+    elif code and not (serves and code in _STOPPED):
         failure = f"exit code {code}: {log.read_text('utf-8').strip().rpartition('\n')[2]}"
     return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss // 1024, failure)
+
+
+def _wait_until_idle(pid: int) -> None:
+    ticks = -_IDLE_TICKS
+    while True:
+        time.sleep(_IDLE_S)
+        before = ticks
+        ticks = sum(map(int, Path(f"/proc/{pid}/stat").read_text("utf-8").rpartition(")")[2].split()[11:13]))
+        if ticks - before < _IDLE_TICKS:
+            return
