@@ -9,8 +9,10 @@ import tarfile
 from pathlib import Path
 
 import pytest
+from testkit.live.manifests import a_node
 from testkit.worlds import a_workload
 
+from berth.api.json_objects import replaced
 from berth.cli.dump import dump
 from berth.cli.exit_codes import exit_code_of
 from berth.cli.explain import explain
@@ -19,6 +21,7 @@ from berth.kube.credential_files import read_pem
 from berth.kube.errors import CredentialsPendingError
 from berth.simulated.worlds.input_limits import InputLimits
 from berth.simulated.worlds.snapshot import InputError
+from berth.tools.records.input_budget import InputBudget
 from berth.tools.sources.files import read_files
 
 MIB = 1 << 20
@@ -53,10 +56,10 @@ def refusal(capsys, command, *arguments):
 @pytest.mark.parametrize("packed", [bytes, gzip.compress])
 def test_the_unpacked_bytes_count(packed):
     Path("a").write_bytes(packed(NAMESPACE.ljust(MIB)))
-    assert len(read_files(["a"], limits=ONE_MIB).objects) == 1
+    assert len(read_files(["a"], budget=InputBudget(ONE_MIB)).objects) == 1
     Path("a").write_bytes(packed(NAMESPACE.ljust(MIB + 1)))
     with pytest.raises(InputError, match=f"^a: the input {TOO_MANY_BYTES}$"):
-        read_files(["a"], limits=ONE_MIB)
+        read_files(["a"], budget=InputBudget(ONE_MIB))
 
 
 @pytest.mark.parametrize("form", ["files", "folder", "tar", "gztar", "bztar", "xztar", "zip"])
@@ -68,7 +71,7 @@ def test_all_files_share_the_budget(form):
     names = names or [shutil.make_archive("all", form, "all")]
     assert len(read_files(names).objects) == 2
     with pytest.raises(InputError, match=TOO_MANY_BYTES):
-        read_files(names, limits=ONE_MIB)
+        read_files(names, budget=InputBudget(ONE_MIB))
 
 
 @pytest.mark.parametrize("form", ["tar", "zip"])
@@ -76,7 +79,7 @@ def test_a_log_that_need_not_be_unpacked_does_not_count(form):
     Path("all").mkdir()
     Path("all/a.yaml").write_bytes(NAMESPACE)
     Path("all/a.log").write_bytes(b"x" * 2 * MIB)
-    assert len(read_files([shutil.make_archive("all", form, "all")], limits=ONE_MIB).objects) == 1
+    assert len(read_files([shutil.make_archive("all", form, "all")], budget=InputBudget(ONE_MIB)).objects) == 1
 
 
 def test_a_huge_log_is_refused_before_it_is_unpacked():
@@ -95,11 +98,11 @@ def test_a_file_of_zeros_is_no_empty_archive():
 
 def test_input_without_an_end_is_refused(monkeypatch):
     with pytest.raises(InputError, match=f"^/dev/zero: the input {TOO_MANY_BYTES}"):
-        read_files(["/dev/zero"], limits=ONE_MIB)
+        read_files(["/dev/zero"], budget=InputBudget(ONE_MIB))
     with Path("/dev/zero").open("rb") as zeros:
         monkeypatch.setattr("sys.stdin", io.TextIOWrapper(zeros))
         with pytest.raises(InputError, match=f"^standard input: the input {TOO_MANY_BYTES}"):
-            read_files(["-"], limits=ONE_MIB)
+            read_files(["-"], budget=InputBudget(ONE_MIB))
 
 
 @pytest.mark.parametrize(
@@ -113,7 +116,7 @@ def test_input_without_an_end_is_refused(monkeypatch):
 def test_objects_and_lines_of_tables_count(content):
     Path("a").write_bytes(content)
     with pytest.raises(InputError, match=r"^a: the input exceeds the limit of 3 objects"):
-        read_files(["a"], limits=InputLimits(objects=3))
+        read_files(["a"], budget=InputBudget(InputLimits(objects=3)))
 
 
 def test_a_dump_counts(capsys):
@@ -133,6 +136,22 @@ def test_the_pods_of_all_new_workloads_count_together(command, flags, capsys):
     )
 
 
+@pytest.mark.parametrize(("command", "flag"), [(simulate, "--until-full"), (explain, "-f")])
+def test_the_file_of_a_flag_shares_the_budget_of_the_sources(command, flag, capsys):
+    file = written(workload("Deployment", "a"), workload("Deployment", "b"))
+    assert "the limit of 3 objects" in refusal(capsys, command, file, flag, file, "--input-limit=objects=3")
+
+
+def test_a_new_daemon_set_counts_once_for_each_node_that_it_selects(capsys):
+    nodes = [a_node(f"n{number}", labels={"pool": pool}) for number, pool in enumerate("aab")]
+    in_pool = replaced(workload("DaemonSet", "b"), ("spec", "template", "spec", "nodeSelector"), {"pool": "a"})
+    file = written(*nodes, workload("DaemonSet", "a"), in_pool)
+    assert simulate([file, "--input-limit=pods=5"]) == 0
+    assert "with DaemonSet default/b, the input exceeds the limit of 4 pods" in refusal(
+        capsys, simulate, file, "--input-limit=pods=4"
+    )
+
+
 def test_workloads_that_create_no_pods_at_the_start_do_not_count():
     exported = workload("Deployment", "exported", replicas=9)
     exported["metadata"]["uid"] = "1"
@@ -143,9 +162,9 @@ def test_workloads_that_create_no_pods_at_the_start_do_not_count():
     updated = [workload("Deployment", "a", replicas=count) for count in (9, 2)]
     serial = workload("Job", "serial", parallelism=2, completions=10**9)
     file = written(exported, pod, later, suspended, *updated, serial)
-    assert len(read_files([file], limits=InputLimits(pods=4)).objects) == 7
+    assert len(read_files([file], budget=InputBudget(InputLimits(pods=4))).objects) == 7
     with pytest.raises(InputError, match="limit of 3 pods"):
-        read_files([file], limits=InputLimits(pods=3))
+        read_files([file], budget=InputBudget(InputLimits(pods=3)))
 
 
 def test_completions_count_only_if_the_simulation_would_run_them_all(capsys):

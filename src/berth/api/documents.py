@@ -2,6 +2,9 @@
 
 Values are built from the parser's events. PyYAML's own tree of nodes takes several times the time and memory, which
 matters for the lists of a whole cluster.
+
+The faster parsers rapidyaml, yamlrocks, yaml-rs and py-yaml12 build the values themselves, and each reads some scalars
+differently from kubectl, such as ``yes``, ``0755`` or ``12:30``.
 """
 
 import base64

@@ -104,7 +104,11 @@ def schedulers_with_gangs(snapshot: Snapshot) -> set[str]:
         return not names.isdisjoint(of_owners) or any(key in _field(meta, "annotations") for key in GROUP_ANNOTATIONS)
 
     members = (each for each in snapshot.objects if each["kind"] == "Pod" and is_member(each["metadata"]))
-    return {str(_pod_spec(each).get("schedulerName") or DEFAULT_SCHEDULER_NAME) for each in members}
+    schedulers = {str(_pod_spec(each).get("schedulerName") or DEFAULT_SCHEDULER_NAME) for each in members}
+    for pod, *_ in snapshot.running:
+        if any(f"{NAME_PREFIX}{owner.uid}" in names for owner in pod.metadata.owner_references):
+            schedulers.add(pod.spec.scheduler_name)
+    return schedulers
 
 
 def server_of(snapshot: Snapshot, emulated_version: str | None) -> str:

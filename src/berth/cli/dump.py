@@ -3,7 +3,7 @@
 import argparse
 import asyncio
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Final
 
@@ -22,6 +22,7 @@ from berth.core.config.effective import EffectiveConfig
 from berth.core.config.field_errors import ConfigError
 from berth.core.config.load import ConfigFile
 from berth.core.registry import IN_TREE
+from berth.process.runtime.garbage_collection import paused_collector
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.explain.formatting import counted, listed
@@ -45,11 +46,12 @@ def dump(arguments: Sequence[str]) -> int:
     args = parser.parse_intermixed_args(arguments)
     if args.output == "-" and sys.stdout.isatty():
         parser.error("a dump is compressed: want -o FILE, or a pipe")
-    return exit_code_of(partial(_run, args))
+    with paused_collector() as on_loaded:
+        return exit_code_of(partial(_run, args, on_loaded))
 
 
-def _run(args: argparse.Namespace) -> int:
-    snapshot = read_sources(args, args.sources, with_metrics=True)
+def _run(args: argparse.Namespace, on_loaded: Callable[[], None]) -> int:
+    snapshot = read_sources(args, args.sources, lazy_running_pods=True, with_metrics=True)
     asks_leader = args.sources in ([], [LIVE]) and not is_what_if(args)
     state, origin = asyncio.run(_from_leader(args)) if asks_leader else ([], snapshot.origin)
     if not (state or args.config):
@@ -61,6 +63,7 @@ def _run(args: argparse.Namespace) -> int:
     notes += [f"The dump lacks the pods' real use: {snapshot.metrics.error}."] * bool(snapshot.metrics.error)
     notes += version_notes(config_for(args, snapshot), snapshot, args.emulated_version)
     if args.hide_names:
+        on_loaded()  # the check builds copies of the cluster, and discards them
         hidden, keys, left_out = _hide(args, lines)
         if left_out:
             notes.append(
@@ -126,7 +129,7 @@ def _from_world(args: argparse.Namespace, snapshot: Snapshot) -> Iterator[bytes]
     )
     config = recorded_config(effective.config, effective.row.minor, effective.features.gates)
     header = replace(header, config=config)  # the copy's configuration lacks the extenders' verbs
-    return dump_lines((header, *state), world.snapshot().objects, snapshot.metrics.objects)
+    return dump_lines((header, *state), world.all_but_pods(), snapshot.metrics.objects)
 
 
 def _write(name: str, data: bytes) -> None:

@@ -20,6 +20,7 @@ from berth.cli.source_options import read_sources, with_operators_warnings
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import Snapshot, without_data
 from berth.tools.explain.document import Explanation, Overview
+from berth.tools.records.input_budget import InputBudget
 from berth.tools.reports.explanation_text import explanation_text, overview_text
 from berth.tools.reports.terminal import encoded, safe
 from berth.tools.sources.files import joined, read_files
@@ -46,15 +47,14 @@ def answer_text(
     sources = args.sources
     if reply is not None:
         return _rendered(args, explain_live(args, names[0], reply, lambda it: on_copy(it).about_one(names[0])))
-    manifests = [read_files(args.filename, namespace, limits=limits_of(args))] if args.filename else []
+    budget = InputBudget(limits_of(args))
+    manifests = [read_files(args.filename, namespace, budget=budget)] if args.filename else []
     names = [*names, *(name for each in manifests for name in names_in(each, namespace))]
     pod_name = names[0].name if [each.kind for each in names] == ["Pod"] else ""
     asked = Id(*names[0]) if names else Id("", "" if args.all_namespaces else namespace, "")
     shows_commands = not args.all_namespaces or args.output != "text"
-    snapshot = joined(
-        [_read(args, sources, namespace, asked if shows_commands and not manifests else None), *manifests],
-        limits_of(args),
-    )
+    cluster = _read(args, namespace, asked if shows_commands and not manifests else None, budget)
+    snapshot = joined([cluster, *manifests], budget.limits, lazy_running_pods=True)
     if names and not pod_name:
         snapshot = without_note_on_checked_quotas(snapshot)
     if names and names[0].kind not in NAMED_KINDS:
@@ -79,14 +79,16 @@ def answer_text(
     return _page(args, answers, found) if args.output == "html" else _rendered(args, found)
 
 
-def _read(args: Namespace, sources: list[str], namespace: str, asked: Id | None) -> Snapshot:
+def _read(args: Namespace, namespace: str, asked: Id | None, budget: InputBudget) -> Snapshot:
     """Read the sources. Without permission to list the cluster, read one namespace if that can answer the question."""
     pod_name = asked.name if asked and asked.kind == "Pod" else ""
     key = pod_name and f"{namespace}/{pod_name}"
     try:
-        return read_sources(args, sources, key, lazy_running_pods=not args.filename, asked=asked, with_metrics=True)
+        return read_sources(
+            args, args.sources, key, lazy_running_pods=not args.filename, asked=asked, with_metrics=True, budget=budget
+        )
     except ListsForbiddenError:
-        if args.filename or len(sources) > 1:
+        if args.filename or len(args.sources) > 1:
             raise
     return read_own_namespace(args, namespace, pod_name, asked)
 

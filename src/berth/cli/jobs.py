@@ -16,6 +16,7 @@ from berth.cli.queues import world_with_quotas
 from berth.cli.single_namespace_source import read_own_namespace
 from berth.cli.source_options import offline_sources, read_sources, with_operators_warnings
 from berth.cli.terminal_output import print_answer, screen_width
+from berth.process.runtime.garbage_collection import paused_collector
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.explain.formatting import listed
@@ -35,7 +36,8 @@ _NO_EVENTS: Final = "You may not list events, so a job that cannot create its po
 
 def jobs(arguments: Sequence[str]) -> int:
     args = jobs_parser().parse_intermixed_args(arguments)
-    return exit_code_of(lambda: _run(args))
+    with paused_collector():
+        return exit_code_of(lambda: _run(args))
 
 
 def _run(args: Namespace) -> int:
@@ -77,7 +79,7 @@ def _run(args: Namespace) -> int:
 
 def _read(args: Namespace) -> Snapshot:
     try:
-        return read_sources(args, args.sources)
+        return read_sources(args, args.sources, lazy_running_pods=True)
     except ListsForbiddenError:
         if len(args.sources) > 1:
             raise

@@ -1,5 +1,6 @@
 """Finds the jobs in a copy of a cluster whose controllers cannot create pods, and quotes these controllers."""
 
+from collections.abc import Iterable
 from typing import Final
 
 from berth.api.json_objects import JsonObject
@@ -21,8 +22,11 @@ def jobs_without_pods_in(world: SimulatedCluster, namespace: str) -> list[JobWit
     """List the jobs of a *namespace*, or of all, whose controllers report that they cannot create pods."""
     built_in = (each for kind in WORKLOADS if kind != "DaemonSet" for each in world.all(kind))
     custom = filter(_is_known_job, world.custom_objects())
-    jobs = (each for each in (*built_in, *custom) if namespace in ("", each["metadata"]["namespace"]))
-    return jobs_without_pods(jobs, _owner_tree(world), Events(world.source.events))
+    jobs = [each for each in (*built_in, *custom) if namespace in ("", each["metadata"]["namespace"])]
+    events = Events(world.source.events)
+    # Usually no job has such a warning, and then the pods' manifests need not be decoded.
+    has_warning = jobs_without_pods(jobs, _owner_tree(world, WORKLOADS), events)
+    return jobs_without_pods(jobs, _owner_tree(world), events) if has_warning else []
 
 
 def warning_lines(world: SimulatedCluster, job: JsonObject) -> list[str]:
@@ -41,5 +45,5 @@ def _is_known_job(obj: JsonObject) -> bool:
     return bool(meta.get("namespace") and job_reference(obj["kind"].lower(), meta["name"]))
 
 
-def _owner_tree(world: SimulatedCluster) -> OwnerTree:
-    return OwnerTree((*world.custom_objects(), *(each for kind in (*WORKLOADS, "Pod") for each in world.all(kind))))
+def _owner_tree(world: SimulatedCluster, kinds: Iterable[str] = (*WORKLOADS, "Pod")) -> OwnerTree:
+    return OwnerTree((*world.custom_objects(), *(each for kind in kinds for each in world.all(kind))))

@@ -18,6 +18,7 @@ from berth.cli.terminal_output import print_answer, screen_width
 from berth.core.batch.quotas.queue_readers import READERS
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
+from berth.process.runtime.garbage_collection import paused_collector
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.explain.formatting import listed
@@ -32,7 +33,8 @@ _NO_OBJECTS: Final = "No source has an ElasticQuota, or a Queue of Volcano."
 
 def queues(arguments: Sequence[str]) -> int:
     args = queues_parser().parse_intermixed_args(arguments)
-    return exit_code_of(lambda: _run(args))
+    with paused_collector():
+        return exit_code_of(lambda: _run(args))
 
 
 def _run(args: Namespace) -> int:
@@ -67,7 +69,7 @@ def world_with_quotas(args: Namespace, snapshot: Snapshot) -> SimulatedCluster:
 
 
 def _from_copy(args: Namespace, remark: str = "") -> Queues:
-    snapshot = read_sources(args, args.sources)
+    snapshot = read_sources(args, args.sources, lazy_running_pods=True)
     source = snapshot.origin if explains_missing_leader(snapshot.origin) else snapshot.origin + remark
     world = world_with_quotas(args, snapshot)
     dry_runs = world.scheduler.dry_runs()

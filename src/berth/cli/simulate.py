@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from berth.cli.cluster_copy_config import with_default_rules
 from berth.cli.exit_codes import exit_code_of
 from berth.cli.html_output import simulation_html
+from berth.cli.limit_flag import limits_of
 from berth.cli.move_planning import check_plan_options, print_plan
 from berth.cli.parsers.simulate import OUTPUTS, WAITS, simulate_parser
 from berth.cli.plugin_debugging import watching_plugins
@@ -32,6 +33,7 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster, Timing
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.simulated.worlds.time_annotations import RUNS_FOR
 from berth.tools.explain.formatting import listed
+from berth.tools.records.input_budget import InputBudget
 from berth.tools.remedies.set_flag import Selection, SettingError, parse_selection, parse_setting
 from berth.tools.reports.history_page import history_html
 from berth.tools.reports.over_time_plot import over_time_svg
@@ -126,8 +128,9 @@ def _simulate(options: Namespace) -> int:
         return _plan_moves(options, scenario)
     if options.output not in ("", *OUTPUTS):
         raise InputError(f"--output: want one of {', '.join(OUTPUTS)}, got {options.output!r}")
-    sources = read_sources(options, options.sources, more_kinds=[_QUOTA], columns=column_titles(options))
-    template = read_sources(options, [options.until_full]) if options.until_full else None
+    budget = InputBudget(limits_of(options))
+    sources = read_sources(options, options.sources, more_kinds=[_QUOTA], columns=column_titles(options), budget=budget)
+    template = read_sources(options, [options.until_full], budget=budget) if options.until_full else None
     measures = Measures(options.runs, template, options.max_pods)
     with step_line(options.output, _LOADING) as show, watching_plugins(options) as call_timer:
         setups = [_setup(options, sources, template, file) for file in options.config or [""]]

@@ -33,6 +33,8 @@ def repaired(raw: bytes) -> bytes:
     Runs in linear time, because users write these texts and the event loop waits.
     """
     whole = _without_lone_surrogates(raw) if _SURROGATE.search(raw) else raw
+    if whole.count(b"{") + whole.count(b"[") < _DEEPEST:
+        return whole
     brackets = _brackets(whole)
     return whole if _shallow(brackets) == brackets else _shallow(whole)
 

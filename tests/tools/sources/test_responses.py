@@ -3,7 +3,7 @@ import json
 import pytest
 
 from berth.simulated.apiserver.kinds.fields import message
-from berth.tools.sources.manifests import trimmed
+from berth.tools.sources.pod_items import trimmed
 from berth.tools.sources.responses import decoded_response
 
 

@@ -56,7 +56,11 @@ def reconcile(daemon_set: JsonObject, state: ControllerCache, now: datetime) -> 
 
 def selects(daemon_set: JsonObject, node: JsonObject) -> bool:
     """True if the node should have a pod of the DaemonSet."""
-    return bool(_nodes([node], daemon_pod_spec(daemon_set["spec"]["template"]))[0])
+    return bool(selected_nodes(daemon_set, [node]))
+
+
+def selected_nodes(daemon_set: JsonObject, nodes: Iterable[JsonObject]) -> list[str]:
+    return _nodes(nodes, daemon_pod_spec(daemon_set["spec"]["template"]))[0]
 
 
 def _nodes(nodes: Iterable[JsonObject], spec: JsonObject) -> tuple[list[str], set[str]]:

@@ -1,6 +1,7 @@
 """Loads a `Snapshot` into the simulated API server, and reports the objects that pods refer to but that are missing."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from itertools import filterfalse
 from typing import Final
 
 import msgspec
@@ -8,11 +9,9 @@ import msgspec
 from berth.api.json_objects import JsonObject, items, parse_time, replaced, section
 from berth.api.node import Node
 from berth.api.pod import Pod
-from berth.api.quantity import QuantityError
 from berth.api.short_lists import short_list
 from berth.api.storage import BIND_COMPLETED
 from berth.simulated.apiserver.kinds.kind_defaults import COMPLETE
-from berth.simulated.apiserver.kinds.quantities import canonical
 from berth.simulated.apiserver.storage.bootstrap import create_system_objects
 from berth.simulated.controllers.disruption_budget import covers
 from berth.simulated.controllers.pods import is_active, ready_since
@@ -21,6 +20,8 @@ from berth.simulated.controllers.volumes import class_name_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.generated_claims import device_claim_names
 from berth.simulated.worlds.pod_lifecycle import in_phase
+from berth.simulated.worlds.quick_checks import is_well_formed
+from berth.simulated.worlds.running_pods import RunningPod, in_source_order
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, SimulatedApiServer, naming
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.simulated.worlds.workloads import SIMULATED_WORKLOADS
@@ -44,7 +45,10 @@ def load_existing(server: SimulatedApiServer, snapshot: Snapshot) -> list[JsonOb
     """
     create_system_objects(server.registry)
     manifests = []
-    for obj in snapshot.objects:
+    for obj in in_source_order(snapshot.objects, snapshot.running):
+        if isinstance(obj, RunningPod):
+            server.ranks.setdefault(obj.pod.metadata.uid, len(server.ranks))
+            continue
         old = server.stored(obj) if obj["kind"] in ROLLED_OUT else None
         with naming(obj, snapshot.places):
             is_new = not obj["metadata"].get("uid")
@@ -54,10 +58,33 @@ def load_existing(server: SimulatedApiServer, snapshot: Snapshot) -> list[JsonOb
             else:
                 _add_implied(server, server.put(_completed(server, obj)))
     server.absent_owners = {key: uid for key, uid in server.absent_owners.items() if uid not in server.ranks}
+    return in_order_to_apply(manifests)
+
+
+def counted_by_budgets(server: SimulatedApiServer, snapshot: Snapshot) -> list[RunningPod]:
+    """Return the lazy pods of the budgets that lack a minimum or a current status, because both depend on the pods."""
+    selectors: dict[str, list[Callable[[JsonObject], bool]]] = {}
     for budget in server.all("PodDisruptionBudget"):
+        if not (_has_minimum(budget) and budget["status"].get("observedGeneration")):
+            with naming(budget, snapshot.places):
+                selectors.setdefault(budget["metadata"]["namespace"], []).append(covers(budget))
+
+    def is_counted(running: RunningPod) -> bool:
+        meta = running.pod.metadata
+        labelled = {"metadata": {"labels": meta.labels}}
+        return any(is_covered(labelled) for is_covered in selectors.get(meta.namespace, ()))
+
+    return list(filter(is_counted, snapshot.running)) if selectors else []
+
+
+def complete_budgets(server: SimulatedApiServer, snapshot: Snapshot) -> None:
+    for budget in filterfalse(_has_minimum, server.all("PodDisruptionBudget")):
         with naming(budget, snapshot.places):
             _complete_budget(server, budget)
-    return in_order_to_apply(manifests)
+
+
+def _has_minimum(budget: JsonObject) -> bool:
+    return not budget["spec"].keys().isdisjoint(("minAvailable", "maxUnavailable"))
 
 
 def _kept_bound(manifest: JsonObject) -> JsonObject:
@@ -122,22 +149,10 @@ def _is_supported_time(time_text: str) -> bool:
 def _is_well_formed(obj: JsonObject, struct: type[Pod | Node]) -> bool:
     try:
         typed = msgspec.convert(obj, struct)
-        if isinstance(typed, Pod):
-            msgspec.msgpack.encode(typed.spec)  # as the core does, which fails for a number beyond 64 bits
-            containers = (*typed.spec.containers, *typed.spec.init_containers)
-            lists = [each.resources.requests for each in containers]
-            has_required_fields = bool(containers) and all(each.name for each in containers)
-        else:
-            lists = [typed.status.allocatable]
-            has_required_fields = "status" in obj and all(taint.key and taint.effect for taint in typed.spec.taints)
-        for amounts in lists:
-            for text in amounts.values():
-                canonical(text)
-    except msgspec.ValidationError, QuantityError, OverflowError:
+    except msgspec.ValidationError:
         return False
-    has_owners = all(each.uid and each.kind and each.name for each in typed.metadata.owner_references)
-    is_complete = has_required_fields and has_owners and "spec" in obj
-    return is_complete and "deletionTimestamp" not in obj["metadata"]
+    has_parts = "spec" in obj and (struct is Pod or "status" in obj)
+    return has_parts and "deletionTimestamp" not in obj["metadata"] and is_well_formed(typed)
 
 
 def _add_implied(server: SimulatedApiServer, obj: JsonObject) -> None:
@@ -155,8 +170,6 @@ def _add_implied(server: SimulatedApiServer, obj: JsonObject) -> None:
 
 def _complete_budget(server: SimulatedApiServer, budget: JsonObject) -> None:
     """Derive ``minAvailable`` for a budget from a dump, which has only the number of allowed disruptions."""
-    if budget["spec"].keys() & {"minAvailable", "maxUnavailable"}:
-        return
     entries = server.store.collection(server.resources["Pod"]).entries(budget["metadata"]["namespace"])
     pods = filter(covers(budget), (each.obj for each in entries))
     healthy = sum(is_active(pod) and ready_since(pod) is not None for pod in pods)

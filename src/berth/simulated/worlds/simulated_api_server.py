@@ -30,6 +30,7 @@ from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import InputError, title_of
 
 ROLLED_OUT: Final = frozenset({"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"})
+OBJECT_FAULTS: Final = (StatusError, SelectorError, QuantityError, msgspec.ValidationError)
 
 
 def key_in_store(obj: JsonObject) -> Key:
@@ -52,7 +53,7 @@ def naming(obj: JsonObject, places: Mapping[str, str] | None = None) -> Iterator
     """Re-raise API and validation errors as an `InputError` that names *obj*, and its file and line from *places*."""
     try:
         yield
-    except (StatusError, SelectorError, QuantityError, msgspec.ValidationError) as error:
+    except OBJECT_FAULTS as error:
         cause = error.__cause__
         text = f"{cause.place}: {cause}, got {cause.value!r:.80}" if isinstance(cause, MismatchError) else str(error)
         raise InputError(": ".join(filter(None, ((places or {}).get(title_of(obj)), title_of(obj), text)))) from error
@@ -185,8 +186,9 @@ class SimulatedApiServer:
     def checked(self, obj: JsonObject) -> JsonObject:
         """Return a copy of *obj* with checked types and canonical quantities. Unknown fields get a note."""
         resource = self.resource_of(obj)
-        copy = msgspec.json.decode(encode(without(obj, "apiVersion", "kind")))
-        body, unknown = conformed(resource, without_nulls(copy))
+        text = encode(without(obj, "apiVersion", "kind"))
+        copy = msgspec.json.decode(text)
+        body, unknown = conformed(resource, without_nulls(copy) if b"null" in text else copy)
         if known := message_of(resource):
             body = without_empty_fields(known, body)
         if unknown and not obj["metadata"].get("uid"):

@@ -29,12 +29,20 @@ from berth.simulated.controllers.job import end_of
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.generated_claims import create_claims, release_devices
-from berth.simulated.worlds.loading import checked_placeholders, load_existing, note_gaps, store_existing
+from berth.simulated.worlds.loading import (
+    checked_placeholders,
+    complete_budgets,
+    counted_by_budgets,
+    load_existing,
+    note_gaps,
+    store_existing,
+)
 from berth.simulated.worlds.node_copies import node_objects_like
 from berth.simulated.worlds.pod_lifecycle import PodEvent, PodLifecycle, Timing
 from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, key_in_store, kind_name, naming
 from berth.simulated.worlds.simulated_scheduler import SimulatedScheduler, limits_of, notes_on_plugins, queue_order
 from berth.simulated.worlds.snapshot import Snapshot, with_placeholders_apart, without_data
+from berth.simulated.worlds.workload_sizes import check_daemon_pods
 from berth.simulated.worlds.workloads import SIMULATED_WORKLOADS, SimulatedControllers, pending_copy
 
 __all__ = ["PodEvent", "SimulatedCluster", "Timing"]
@@ -121,7 +129,11 @@ class SimulatedCluster:
 
     def _load(self, snapshot: Snapshot) -> None:
         server = self._server
+        check_daemon_pods(server, snapshot)
         manifests = load_existing(server, snapshot)
+        for counted in counted_by_budgets(server, snapshot):
+            server.put(self._unstored.pop(counted.pod.key).manifest())
+        complete_budgets(server, snapshot)
         server.changes.clear()
         for kind in server.resources:
             for obj in server.all(kind):
@@ -137,7 +149,7 @@ class SimulatedCluster:
         while self._lifecycle.next_timer_s <= self.now_s and manifests:
             self._fire_timers()
         note_gaps(server, snapshot)
-        self._core.load(snapshot.places, snapshot.pasts, snapshot.running)
+        self._core.load(snapshot.places, snapshot.pasts, self._unstored.values())
         self._is_core_loaded = True
         self._deliver()
 
@@ -213,6 +225,9 @@ class SimulatedCluster:
         if kind == "Pod":
             self._store_running_pods()
         return self._server.all(kind)
+
+    def all_but_pods(self) -> list[JsonObject]:
+        return [obj for kind in self._server.resources if kind != "Pod" for obj in self._server.all(kind)]
 
     def custom_objects(self) -> list[JsonObject]:
         return [obj for kind in self._server.resources if "." in kind for obj in self._server.all(kind)]

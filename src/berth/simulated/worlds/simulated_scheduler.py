@@ -5,6 +5,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from itertools import count
+from operator import itemgetter
 from typing import Final
 
 from msgspec.structs import replace
@@ -34,7 +35,7 @@ from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.core_link import SimulatedInformers, answer_write
 from berth.simulated.worlds.pod_lifecycle import CallTimer
 from berth.simulated.worlds.running_pods import RunningPod
-from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, naming
+from berth.simulated.worlds.simulated_api_server import OBJECT_FAULTS, SimulatedApiServer, naming
 from berth.simulated.worlds.snapshot import DEFAULT_NOW_S, WITHOUT_DATA
 
 _NO_VERBS: Final = dict.fromkeys(("filter_verb", "preempt_verb", "prioritize_verb", "bind_verb"), "")
@@ -44,6 +45,7 @@ _NO_PLUGIN: Final = (
 )
 _MAY_DIFFER: Final = ", so it may decide otherwise in a cluster."
 _UNDATED: Final = "Its clock begins on 2026-01-01, unless a manifest has a creationTimestamp."
+_BOUND: Final = 0  # the `queue_order` of a pod with a node
 _STOPWATCH_STEP_S: Final = 2**-17  # about one step of a search for devices; its multiples are exact
 _LONGEST_BINDING_S: Final = 901.0  # the limit of a wait in Permit
 _MAX_GROUP_RETRY_DELAY_S: Final = 120.0  # the longest pause between two attempts of a pod group
@@ -132,19 +134,32 @@ class SimulatedScheduler:
         """Send all objects to the scheduler. Pending pods come last, so that no event has to requeue them."""
         server = self._server
         pods = self._server.resources["Pod"]
-        for resource in (*(each for each in server.resources.values() if each is not pods), pods):
-            if resource is pods:
-                for running_pod in running:
-                    self.handle(self._informers.event_of(running_pod))
-                entries = sorted(server.entries(resource), key=queue_order)
+        for resource in server.resources.values():
+            if resource is not pods:
+                for entry in server.entries(resource):
+                    self._load_entry(resource, entry, places)
+        ordered: list[tuple[int, int, Entry | RunningPod]]
+        ordered = [(queue_order(each), server.rank_of(each), each) for each in server.store.collection(pods).entries()]
+        ordered += ((_BOUND, server.ranks[each.pod.metadata.uid], each) for each in running)
+        for _, _, pod in sorted(ordered, key=itemgetter(0, 1)):
+            if isinstance(pod, RunningPod):
+                self._load_running(pod, places)
             else:
-                entries = server.entries(resource)
-            for entry in entries:
-                with naming(entry.obj, places):
-                    self.inform(resource, None, entry)
+                self._load_entry(pods, pod, places)
         if usage_history is not None:
             self.handle(HistoryLoaded(usage_history))
         self._note_missing_plugins()
+
+    def _load_entry(self, resource: ServedResource, entry: Entry, places: Mapping[str, str]) -> None:
+        with naming(entry.obj, places):
+            self.inform(resource, None, entry)
+
+    def _load_running(self, running: RunningPod, places: Mapping[str, str]) -> None:
+        try:
+            self.handle(self._informers.event_of(running))
+        except OBJECT_FAULTS:
+            with naming(running.manifest(), places):  # only an error needs the manifest
+                raise
 
     def _note_missing_plugins(self) -> None:
         server = self._server
@@ -241,5 +256,5 @@ class SimulatedScheduler:
 def queue_order(pod: Entry) -> int:
     """Return a sort key that puts bound pods first, and the pods of DaemonSets next."""
     if pod.obj["spec"].get("nodeName"):
-        return 0
+        return _BOUND
     return 1 if (controller_of(pod.obj) or {}).get("kind") == "DaemonSet" else 2

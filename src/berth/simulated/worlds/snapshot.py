@@ -11,7 +11,7 @@ from berth.api.placeholders import PLACEHOLDER
 from berth.api.pod import Pod
 from berth.api.usage_history import SavedHistory
 from berth.simulated.worlds.input_limits import DEFAULT_LIMITS, InputLimits
-from berth.simulated.worlds.running_pods import RunningPod
+from berth.simulated.worlds.running_pods import RunningPod, as_manifest, in_source_order
 from berth.simulated.worlds.skipped import Skipped
 
 DEFAULT_NOW_S: Final = 1_767_225_600.0  # 2026-01-01, for sources without any time
@@ -79,8 +79,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         kueue: Kueue's objects, which are only quoted. None unless the source is a live cluster.
         placeholders: Berth's placeholder pods. Only explanations and dumps read them.
         pasts: the historical usage of the tenant queues, if known.
-        running: lazily decoded running pods, which are not in *objects*. At least one pod for each scheduler, priority
-            and owner kind stays in *objects*.
+        running: lazily decoded running pods, which are not in *objects*. Only a command that asks for them gets any.
         begins_s: the Unix time that arrivals are relative to, if ``--history`` or a CSV file of jobs has dates.
         metrics: the measured usage of pods. Only explanations and dumps read it.
         virtual_pods: the reservations of a dumped scheduler. Simulations ignore them, as nothing would release them.
@@ -120,6 +119,12 @@ class Snapshot(msgspec.Struct, frozen=True):
         if any(each.reason == "early-devices" for each in self.skipped):
             return True
         return bool(self.server) and not any(obj["kind"] in ("ResourceClaim", "ResourceSlice") for obj in self.objects)
+
+
+def with_all_manifests(snapshot: Snapshot) -> Snapshot:
+    """Move the pods of `running` to `objects`."""
+    objects = list(map(as_manifest, in_source_order(snapshot.objects, snapshot.running)))
+    return replace(snapshot, objects=objects, running=())
 
 
 def with_placeholders_apart(snapshot: Snapshot) -> Snapshot:

@@ -8,11 +8,14 @@ from collections.abc import Iterator
 from typing import Final
 
 from berth.api.json_objects import JsonObject
+from berth.simulated.controllers.daemon_set import selected_nodes
 from berth.simulated.worlds.input_limits import LimitName
+from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, naming
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, time_annotations
 
 _WITH_REPLICAS: Final = frozenset(("apps/v1", kind) for kind in ("Deployment", "ReplicaSet", "StatefulSet"))
+_DAEMON_SET: Final = "apps/v1", "DaemonSet"
 _JOB: Final = "batch/v1", "Job"
 
 
@@ -25,6 +28,30 @@ def check_pods(snapshot: Snapshot) -> None:
             arrival = str(dict(time_annotations(workload)).get(ARRIVES_AFTER))
             by_arrival[arrival] += pods_at_once(workload)
             _check(snapshot, "pods", by_arrival[arrival], workload)
+
+
+def check_daemon_pods(server: SimulatedApiServer, snapshot: Snapshot) -> None:
+    """Raise `InputError` if the new DaemonSets of files want too many pods on the nodes of files."""
+    of_files = [
+        obj for obj in snapshot.objects if obj["kind"] in ("Node", "DaemonSet") and title_of(obj) in snapshot.places
+    ]
+    nodes = [obj for obj in of_files if (obj["apiVersion"], obj["kind"]) == ("v1", "Node")]
+    new = [
+        obj for obj in of_files if (obj["apiVersion"], obj["kind"]) == _DAEMON_SET and not obj["metadata"].get("uid")
+    ]
+    if len(new) * len(nodes) <= snapshot.limits.pods:
+        return
+
+    def checked(obj: JsonObject) -> JsonObject:
+        with naming(obj, snapshot.places):
+            return server.checked(obj)
+
+    nodes = list(map(checked, nodes))
+    total = 0
+    for workload in map(checked, new):
+        with naming(workload, snapshot.places):
+            total += len(selected_nodes(workload, nodes))
+        _check(snapshot, "pods", total, workload)
 
 
 def check_completions(snapshot: Snapshot, *, all_jobs_end: bool) -> None:

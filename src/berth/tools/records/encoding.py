@@ -6,6 +6,7 @@ drivers' parameters. From a `PodScheduled` message, only the clause that Berth's
 the one that names a reservation.
 """
 
+import re
 import secrets
 from functools import cache
 from hashlib import blake2b
@@ -83,6 +84,7 @@ _TYPES: Final[dict[str, Any]] = {
     "images": lines.StateEnd,
     "v": lines.Header,
 }
+_OBJECT_LINE: Final = re.compile(rb'\{"in":"([a-z0-9.-]+)",')
 _encode = msgspec.json.Encoder().encode
 _fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
@@ -144,6 +146,16 @@ def _without_texts(value: Any) -> Any:
 
 def decode_line(text: bytes) -> Line:
     """Parse one line of JSON. Raises `msgspec.DecodeError`, whose text names the field and the rule."""
+    key, kind = _type_of(text)
+    line: Line = _decoder(key, kind).decode(text)
+    _check_objects(line)
+    return line
+
+
+def _type_of(text: bytes) -> tuple[str, str | None]:
+    """Return the key that identifies a line's type, and the kind of its object if the type has several."""
+    if (start := _OBJECT_LINE.match(text)) and (name := start[1].decode()) in KINDS:  # saves a pass over most lines
+        return "in", name
     fields = _fields(text)
     key = next((key for key in _TYPES if key in fields), None)
     if key is None:
@@ -155,9 +167,7 @@ def decode_line(text: bytes) -> Line:
         is_known_kind = kind in KINDS or (key, kind) == ("assumed", lines.ALLOCATION)
         if not is_known_kind:
             raise msgspec.ValidationError(f'"{key}" must be a kind that the scheduler reads, got {kind[:64]!r}')
-    line: Line = _decoder(key, kind).decode(text)
-    _check_objects(line)
-    return line
+    return key, kind
 
 
 class _ManifestHead(msgspec.Struct, rename="camel"):
@@ -173,18 +183,19 @@ class _ConfigHead(msgspec.Struct):
 
 
 def _check_objects(line: Line) -> None:
-    if isinstance(line, lines.Header):
+    if type(line) is lines.Header:
         msgspec.convert(line.config, _ConfigHead)
-    if isinstance(line, ObjectLine) and (line.now is None) == (line.gone is None):
+    if type(line) is ObjectLine and (line.now is None) == (line.gone is None):
         raise msgspec.ValidationError('want either "now" or "gone"')
     objects = [getattr(line, name) for name in _OBJECT_FIELDS.get(type(line), ())]
-    if isinstance(line, lines.ManifestLine):
+    if type(line) is lines.ManifestLine:
         objects = [msgspec.convert(line.manifest, _ManifestHead)]
-    may_be_new = isinstance(line, AssumedLine)  # the claim for extended resources gets its name later
-    if not (may_be_new or all(each is None or each.metadata.name for each in objects)):
-        raise msgspec.ValidationError("metadata.name is missing")
-    if any(isinstance(each, Pod) and not each.metadata.namespace for each in objects):
-        raise msgspec.ValidationError("metadata.namespace of a pod is missing")
+    may_be_new = type(line) is AssumedLine  # the claim for extended resources gets its name later
+    for obj in filter(None, objects):
+        if not (may_be_new or obj.metadata.name):
+            raise msgspec.ValidationError("metadata.name is missing")
+        if type(obj) is Pod and not obj.metadata.namespace:
+            raise msgspec.ValidationError("metadata.namespace of a pod is missing")
 
 
 @cache

@@ -4,6 +4,7 @@ import math
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime, time, timedelta
+from functools import partial
 from itertools import takewhile
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,7 @@ from berth.core.cluster.reservations.virtual_pods import VirtualPod, from_record
 from berth.core.config.versions import DEFAULT, ROWS
 from berth.core.scheduling.exports_for_tools import AUDIT_NOMINATION, AUDIT_OUTDATED
 from berth.simulated.worlds.input_limits import NO_LIMITS, InputLimits
+from berth.simulated.worlds.running_pods import RunningPod, SourceItem, as_manifest, can_load_lazily
 from berth.simulated.worlds.snapshot import LAST_DECISIONS
 from berth.tools.records import lines
 from berth.tools.records.lines import DecisionLine, Header, Line
@@ -33,7 +35,7 @@ class Moment(msgspec.Struct, frozen=True):
     """The state of a cluster at the time *now_s* of a recording or dump. Assumed pods appear as bound.
 
     Attributes:
-        manifests: the cluster's objects. The scheduler's nominations are written into the pods' status.
+        items: the cluster's objects. The scheduler's nominations are written into the pods' status.
         decisions: the last scheduling decisions before that time.
         pasts: the historical usage of the tenant queues, for fair sharing.
         virtual_pods: pods that existed only in the scheduler's cache, to reserve resources on nodes for a job.
@@ -41,10 +43,14 @@ class Moment(msgspec.Struct, frozen=True):
 
     header: Header
     now_s: float
-    manifests: list[JsonObject]
+    items: list[SourceItem]
     decisions: Sequence[DecisionLine]
     pasts: SavedHistory | None = None
     virtual_pods: Sequence[Pod] = ()
+
+    @property
+    def manifests(self) -> list[JsonObject]:
+        return list(map(as_manifest, self.items))
 
 
 def read_moment(path: Path, at: str = "", pod: str = "", limits: InputLimits = NO_LIMITS) -> Moment:
@@ -143,7 +149,7 @@ def moment_after(header: Header, recorded: Iterable[Line]) -> Moment:
             pasts = line.pasts
         else:
             state.apply(line)
-    return Moment(header, now_s, state.manifests(header.minor), list(decisions), pasts, state.virtual_pods())
+    return Moment(header, now_s, state.items(header.minor), list(decisions), pasts, state.virtual_pods())
 
 
 def manifest_of(kind_name: str, obj: Any, minor: str) -> JsonObject:
@@ -208,10 +214,10 @@ class _State:
             pod for pods in self._nominated.values() for pod in map(from_recorded, pods) if isinstance(pod, VirtualPod)
         ]
 
-    def manifests(self, minor: str) -> list[JsonObject]:
+    def items(self, minor: str) -> list[SourceItem]:
         nominated = {pod.uid: name for name, pods in self._nominated.items() for pod in pods}
         replaced = {section(each, "metadata").get("uid") for each in self._manifests}
-        found = []
+        found: list[SourceItem] = []
         for key in sorted(self._objects, key=lambda key: self._rows.get(key, math.inf)):
             allocated = self._assumed.get((lines.ALLOCATION, *key[1:])) if key[0] == "resourceclaim" else None
             obj = allocated or self._assumed.get(key) or self._objects[key]
@@ -219,8 +225,10 @@ class _State:
             if is_unbound_pod:
                 obj = self._as_seen_by_scheduler(obj, nominated.get(obj.uid, ""))
             if obj.metadata.uid not in replaced:
-                found.append(manifest_of(key[0], obj, minor))
-        return found + self._manifests
+                manifest = partial(manifest_of, key[0], obj, minor)
+                is_lazy = key[0] == "pod" and can_load_lazily(obj)
+                found.append(RunningPod(obj, manifest) if is_lazy else manifest())
+        return [*found, *self._manifests]
 
     def _as_seen_by_scheduler(self, pod: Pod, nominated: str) -> Pod:
         """Return an unbound pod as the scheduler saw it: with its *nominated* node, and bound if it was assumed."""

@@ -21,9 +21,11 @@ class Owners:
     def above(self, obj: JsonObject) -> list[Id]:
         """Return the object's chain of controllers, nearest first. The last one may be missing from the cluster."""
         owner = controller_of(obj)
-        if owner is None or owner["kind"] == "Node":
+        return self._chain(Id(owner["kind"], obj["metadata"].get("namespace", ""), owner["name"])) if owner else []
+
+    def _chain(self, key: Id) -> list[Id]:
+        if key.kind == "Node":
             return []
-        key = Id(owner["kind"], obj["metadata"].get("namespace", ""), owner["name"])
         if key not in self._chains:
             self._chains[key] = [key]  # ends a cycle of owners
             if stored := self._world.get(*key):
@@ -41,7 +43,8 @@ class Owners:
 
     def top(self, pod: Pod) -> Owner:
         """Return the kind and name of the pod's topmost controller, or of the pod itself if it has no controller."""
-        chain = self.above(self._manifest(pod))
+        owner = next((each for each in pod.metadata.owner_references if each.controller), None)
+        chain = self._chain(Id(owner.kind, pod.metadata.namespace, owner.name)) if owner else []
         if len(chain) == 1 and chain[0].kind == "ReplicaSet":  # its Deployment may be in no source
             return direct_owner(pod)
         return (chain[-1].kind, chain[-1].name) if chain else ("Pod", pod.metadata.name)

@@ -7,7 +7,8 @@ Read the modules in this order:
 
 1. `files` detects the format of a local source, and merges snapshots.
 2. `manifests` parses YAML and JSON. `folders` and `archives` find the manifests among other files.
-   `bounded_reader` reads and unpacks each file within the command's budget.
+   `bounded_reader` reads and unpacks each file within the command's budget. `pod_items` decodes running pods straight
+   into the scheduler's struct, for files and live clusters alike.
 3. `job_table` converts a table to Jobs. `table_text`, `table_rows`, `table_values` and `slurm` parse the table,
    and `table_priorities` fits its priorities into the range of a PriorityClass.
 4. `live` lists a cluster through its API server. `leader` queries the running scheduler instead.

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from berth.api.documents import TextError, text_of
 from berth.api.json_objects import JsonObject, parse_time
 from berth.simulated.worlds.input_limits import DEFAULT_LIMITS, InputLimits
+from berth.simulated.worlds.running_pods import RunningPod, split
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import (
     DEFAULT_NOW_S,
@@ -21,6 +22,7 @@ from berth.simulated.worlds.snapshot import (
     Snapshot,
     is_pod_metrics,
     title_of,
+    with_all_manifests,
     with_placeholders_apart,
 )
 from berth.simulated.worlds.workload_sizes import check_pods
@@ -52,17 +54,19 @@ _PROMETHEUS_BYTES: Final = 200  # enough to recognize the response to a Promethe
 
 
 def read_files(
-    names: Sequence[str | Path], namespace: str = "default", at: str = "", limits: InputLimits = DEFAULT_LIMITS
+    names: Sequence[str | Path], namespace: str = "default", at: str = "", budget: InputBudget | None = None
 ) -> Snapshot:
     """Read the paths in *names*, and merge them into one snapshot. Raises `InputError`.
 
     ``-`` is the standard input. *namespace* is the default for objects without one. *at* selects a time in a recording.
     """
-    budget = InputBudget(limits)
-    return joined([read_source(str(name), namespace, at, budget) for name in names], limits)
+    budget = budget or InputBudget()
+    return joined([read_source(str(name), namespace, at, budget) for name in names], budget.limits)
 
 
-def joined(sources: Sequence[Snapshot], limits: InputLimits = DEFAULT_LIMITS) -> Snapshot:
+def joined(
+    sources: Sequence[Snapshot], limits: InputLimits = DEFAULT_LIMITS, *, lazy_running_pods: bool = False
+) -> Snapshot:
     """Merge several snapshots into one. Raises `InputError` if their workloads want more pods than the *limits* allow.
 
     The Kubernetes version and the scheduler's configuration come from the first source that has a configuration, or
@@ -71,7 +75,11 @@ def joined(sources: Sequence[Snapshot], limits: InputLimits = DEFAULT_LIMITS) ->
     A workload with a UID was exported from a cluster, so the simulation normally expects its pods among the sources. If
     the sources are only files without any exported pod, such workloads are treated as new, so that the simulation
     creates their pods.
+
+    With *lazy_running_pods*, the pods in `Snapshot.running` stay there, unless a manifest may change or replace them.
     """
+    if not (lazy_running_pods and _are_distinct_exports(sources)):
+        sources = list(map(with_all_manifests, sources))
     sources = list(map(with_placeholders_apart, on_common_timeline(sources)))
     objects = [obj for each in sources for obj in each.objects if obj["kind"] != "Event"]
     skipped = [part for each in sources for part in each.skipped]
@@ -85,6 +93,7 @@ def joined(sources: Sequence[Snapshot], limits: InputLimits = DEFAULT_LIMITS) ->
     merged = replace(
         max(sources, key=lambda each: (each.config is not None, each.version is not None)),
         objects=list(without_stale_owners(objects)),
+        running=[pod for each in sources for pod in each.running],
         events=_events_of(sources),
         now_s=_time_of_newest(sources),
         origin=", ".join(each.origin for each in sources),
@@ -100,6 +109,14 @@ def joined(sources: Sequence[Snapshot], limits: InputLimits = DEFAULT_LIMITS) ->
     )
     check_pods(merged)
     return with_user_priorities(merged)
+
+
+def _are_distinct_exports(sources: Sequence[Snapshot]) -> bool:
+    """Return True if all objects exist in a cluster, and none is given twice. Then loading them changes none."""
+    objects = [obj for each in sources for obj in each.objects if not (obj["kind"] == "Event" or is_pod_metrics(obj))]
+    keys = [(obj["apiVersion"], title_of(obj)) for obj in objects]
+    keys += (("v1", f"Pod {running.pod.key}") for each in sources for running in each.running)
+    return all(map(_exists, objects)) and len(set(keys)) == len(keys)
 
 
 def _are_manifests_only(sources: Sequence[Snapshot], objects: Sequence[JsonObject]) -> bool:
@@ -133,7 +150,14 @@ def _metrics_of(sources: Sequence[Snapshot]) -> PodMetrics:
 
 
 def read_source(
-    name: str, namespace: str, at: str, budget: InputBudget, pod: str = "", columns: Mapping[str, str] = NO_TITLES
+    name: str,
+    namespace: str,
+    at: str,
+    budget: InputBudget,
+    pod: str = "",
+    columns: Mapping[str, str] = NO_TITLES,
+    *,
+    lazy_running_pods: bool = False,
 ) -> Snapshot:
     """Read one manifest file, job table, folder, archive or recording. Pass the result to `joined` before using it.
 
@@ -141,7 +165,7 @@ def read_source(
     recording at a path, *at* selects the time, and *pod* selects the moment when that pod was bound (see
     `read_moment`). For a table, *columns* has the titles that ``--column`` gives.
     """
-    reader = ManifestReader(namespace, budget)
+    reader = ManifestReader(namespace, budget, lazy_running_pods=lazy_running_pods)
     origin = "standard input" if name == "-" else name
     path = Path(name)
     table = None
@@ -168,14 +192,13 @@ def read_source(
         notes.append(f"There is no object in {origin}.")
     if reader.lists["NodeList"] and reader.lists["ReplicationControllerList"] in (1, 2):
         notes.append(_SOME_NAMESPACES)
-    now_s = _latest_s(reader.objects)
-    return Snapshot(
-        reader.objects, now_s, origin=origin, notes=tuple(notes), places=reader.places, skipped=reader.skipped
-    )
+    objects, running = split(reader.objects)
+    snapshot = Snapshot(objects, _latest_s(objects, running), origin=origin, notes=tuple(notes), running=running)
+    return replace(snapshot, places=reader.places, skipped=reader.skipped)
 
 
 def _recorded(moment: Moment, place: str, budget: InputBudget) -> Snapshot:
-    budget.spend("objects", len(moment.manifests), place)
+    budget.spend("objects", len(moment.items), place)
     return snapshot_of(moment, place)
 
 
@@ -250,12 +273,15 @@ def _exists(obj: JsonObject) -> bool:
     return bool(obj["metadata"].get("uid"))
 
 
-def _latest_s(objects: Sequence[JsonObject]) -> float:
+def _latest_s(objects: Sequence[JsonObject], running: Sequence[RunningPod]) -> float:
     """Return the newest timestamp in the objects, as an estimate of when their file was written."""
     times = {str(obj["metadata"].get("creationTimestamp")) for obj in objects}
     for obj in objects:
         for each in mappings(obj.get("status"), "conditions"):
             times.add(str(each.get("lastHeartbeatTime") or each.get("lastTransitionTime")))
+    for pod, *_ in running:
+        times.add(str(pod.metadata.creation_timestamp))
+        times.update(str(each.last_transition_time) for each in pod.status.conditions)
     for text in sorted((each for each in times if each.startswith("2")), reverse=True):
         with suppress(ValueError):
             return parse_time(text).timestamp()

@@ -23,15 +23,15 @@ from berth.kube.errors import ApiError, ForbiddenError, NotFoundError
 from berth.kube.session import Api
 from berth.simulated.apiserver.kinds.catalogue import built_in
 from berth.simulated.controllers.state import Id, full_kind, id_of
-from berth.simulated.worlds.running_pods import RunningPod
+from berth.simulated.worlds.running_pods import RunningPod, SourceItem, split
 from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import InputError, KueueLists, Snapshot
 from berth.tools.explain.missing_pods import lacks_pods_silently
 from berth.tools.sources import legacy_dra_versions
-from berth.tools.sources.manifests import trimmed
 from berth.tools.sources.operator_kinds import job_reference
 from berth.tools.sources.owner_reader import OWNERS_TIMEOUT_S, OwnerReader
+from berth.tools.sources.pod_items import trimmed
 from berth.tools.sources.responses import PodPages, decoded_response
 from berth.tools.sources.skipped_note import skipped_note
 
@@ -99,12 +99,12 @@ async def read_live(
             raise ListsForbiddenError(
                 f"permission to list all nodes and all pods is needed: {error.message}"
             ) from error
-    namespaces = _troubled_namespaces(objects)
+    namespaces = _troubled_namespaces(each for each in (*objects, *pods.pods) if isinstance(each, dict))
     found, refused = await lists.by_namespace(denied, namespaces)
-    objects += found
+    objects, running = split(_oldest_first([*objects, *found, *pods.pods]))
     events, owners, kueue_lists = await asyncio.gather(
         lists.events(namespaces if len(namespaces) <= _MAX_NAMESPACES else [""], asked),
-        lists.owners(asked, objects, pods.running),
+        lists.owners(asked, objects, running),
         lists.kueue(namespaces),
     )
     objects += owners
@@ -113,10 +113,7 @@ async def read_live(
     notes = (f"You may not list {', '.join(missed)} in the whole cluster.",) if missed else ()
     gaps = (*notes, skipped_note(lists.skipped)) if lists.skipped else notes
     snapshot = Snapshot(_oldest_first(objects), time.time(), version.release, origin=_ORIGIN, notes=notes, gaps=gaps)
-    snapshot = replace(
-        snapshot, running=sorted(pods.running, key=lambda each: each.pod.metadata.creation_timestamp or "")
-    )
-    return replace(snapshot, events=events, refused=refused, skipped=lists.skipped, kueue=kueue_lists)
+    return replace(snapshot, running=running, events=events, refused=refused, skipped=lists.skipped, kueue=kueue_lists)
 
 
 async def read_namespace(session: Api, namespace: str, pod_name: str = "", asked: Id | None = None) -> Snapshot:
@@ -154,8 +151,14 @@ def _namespaced(wanted: Iterable[Kind[Any]]) -> list[Kind[Any]]:
     return [kind for kind in wanted if kind.plural not in _CLUSTER_SCOPED]
 
 
-def _oldest_first(objects: Iterable[JsonObject]) -> list[JsonObject]:
-    return sorted(objects, key=lambda each: each["metadata"].get("creationTimestamp") or "")
+def _oldest_first[ItemT: SourceItem](objects: Iterable[ItemT]) -> list[ItemT]:
+    return sorted(objects, key=_creation_time)
+
+
+def _creation_time(item: SourceItem) -> str:
+    if isinstance(item, RunningPod):
+        return item.pod.metadata.creation_timestamp or ""
+    return item["metadata"].get("creationTimestamp") or ""
 
 
 def _troubled_namespaces(objects: Iterable[JsonObject]) -> list[str]:

@@ -4,18 +4,21 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Any, Final
+from functools import partial
+from typing import Any, Final, TypedDict
 
 import msgspec
 
 from berth.api.documents import DocumentReader, json_documents, may_be_json
-from berth.api.json_objects import JsonObject, section, without, without_nulls
+from berth.api.json_objects import JsonObject, without, without_nulls
 from berth.core.config.types import KIND
 from berth.kube.json_repair import repaired
+from berth.kube.list_watch_json import UNREADABLE
 from berth.simulated.apiserver.kinds.errors import StatusError
 from berth.simulated.apiserver.kinds.normalization import MismatchError, conformed
 from berth.simulated.apiserver.kinds.rules import metadata_faults
 from berth.simulated.apiserver.kinds.served_resources import ServedResource
+from berth.simulated.worlds.running_pods import RunningPod, SourceItem
 from berth.simulated.worlds.skipped import Reason, Skipped
 from berth.simulated.worlds.snapshot import InputError, title_of
 from berth.tools.explain.formatting import listed
@@ -25,9 +28,9 @@ from berth.tools.sources.command_output import manifest_text
 from berth.tools.sources.known_kinds import BUILT_IN, NEEDED, WITH_PODS
 from berth.tools.sources.legacy_manifests import in_current_version
 from berth.tools.sources.operator_kinds import creates_pods, has_pod_template
+from berth.tools.sources.pod_items import lazy_pod_in, plain_value, pod_manifest, trimmed
 from berth.tools.sources.skipped_note import short_place
 
-_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _NAMESPACED: Final = ("PodGroup", "ElasticQuota", "PodMetrics")  # custom kinds that may leave out the namespace
 _IGNORED_KINDS: Final = frozenset({"Binding", "CustomResourceDefinition"})
 _NOT_SIMULATED: Final[dict[str, Reason]] = {
@@ -46,6 +49,12 @@ type _Documents = list[tuple[int, Any, Mapping[int, int]]]
 """Each document's first line, its value, and the lines of its objects by their `id`."""
 
 
+class _Export(TypedDict, total=False):
+    apiVersion: str
+    kind: str
+    items: list[msgspec.Raw]
+
+
 class _Meta(msgspec.Struct, rename="camel"):
     name: str | None = None
     generate_name: str | None = None
@@ -60,34 +69,25 @@ class _Head(msgspec.Struct, rename="camel"):
     metadata: _Meta
 
 
-def trimmed(obj: JsonObject) -> JsonObject:
-    """Return the object without `managedFields` and the last applied configuration, which are large and unused.
-
-    An Event keeps its `managedFields`, because only they tell which program has recorded it.
-    """
-    meta = dict(obj["metadata"]) if obj.get("kind") == "Event" else without(obj["metadata"], "managedFields")
-    if _LAST_APPLIED in section(meta, "annotations"):
-        meta["annotations"] = without(meta["annotations"], _LAST_APPLIED)
-    return {**obj, "metadata": meta}
-
-
 class ManifestReader:
     """Accumulates the Kubernetes objects of several files. *namespace* is the default for namespaced objects.
 
     Attributes:
+        objects: the objects so far. With *lazy_running_pods*, most running pods are `RunningPod`s.
         places: the ``file:line`` of each object, keyed by `title_of`.
         count: the number of objects and lists found, including skipped ones.
         lists: the number of lists of each kind, such as NodeList.
     """
 
-    def __init__(self, namespace: str, budget: InputBudget) -> None:
-        self.objects: list[JsonObject] = []
+    def __init__(self, namespace: str, budget: InputBudget, *, lazy_running_pods: bool = False) -> None:
+        self.objects: list[SourceItem] = []
         self.places: dict[str, str] = {}
         self.skipped: list[Skipped] = []
         self.count = 0
         self.lists = Counter[str]()
         self._namespace = namespace
         self._budget = budget
+        self._lazy_running_pods = lazy_running_pods
         self._conversions: dict[str, None] = {}
         self._workloads: dict[str, JsonObject] = {}  # workloads without a UID, keyed by `title_of`
         self._repeated: dict[str, None] = {}
@@ -114,11 +114,14 @@ class ManifestReader:
         count = self.count
         others: list[tuple[Any, str]] = []
         for line, document, lines in documents:
-            for found in self._flattened(document):
+            for written, found in self._flattened(document, name):
                 self._budget.spend("objects", 1, name)
-                obj = _with_kind(found, name)
-                place = f"{name}:{lines.get(id(found), line)}"
-                if _is_meant_as_object(obj, is_certain=skips_others):
+                place = f"{name}:{lines.get(id(written), line)}"
+                if isinstance(found, RunningPod):
+                    self.count += 1
+                    self.objects.append(found)
+                    self.places[f"Pod {found.pod.key}"] = place
+                elif _is_meant_as_object(obj := _with_kind(found, name), is_certain=skips_others):
                     self.count += 1
                     self._add(obj, place)
                 else:
@@ -128,22 +131,29 @@ class ManifestReader:
         elif others and not skips_others:
             _head(*others[0])
 
-    def _flattened(self, document: Any) -> Iterator[Any]:
-        """Yield the objects of a document, with lists unpacked. The items of a PodList or the like get its kind."""
+    def _flattened(self, document: Any, name: str, list_kind: str = "") -> Iterator[tuple[Any, Any]]:
+        """Yield each object of a document as it is written, and as a value or a `RunningPod`. Lists are unpacked.
+
+        The items of a PodList or the like get its kind.
+        """
+        if self._lazy_running_pods and (pod := lazy_pod_in(document, list_kind)):
+            yield document, RunningPod(pod, partial(pod_manifest, document, name))
+            return
+        document = plain_value(document, name)
         if isinstance(document, list):
             for each in document:
-                yield from self._flattened(each)
+                yield from self._flattened(each, name, list_kind)
         elif _is_object_list(document):
             kind = document.get("kind") or "List"
             self.count += "kind" in document
             self.lists[kind] += 1
-            for each in self._flattened(document["items"]):
+            for written, each in self._flattened(document["items"], name, kind):
                 if isinstance(each, dict) and kind != "List":
                     each["kind"] = each.get("kind") or kind.removesuffix("List")
                     each["apiVersion"] = each.get("apiVersion") or document.get("apiVersion")
-                yield each
+                yield written, each
         elif document is not None:
-            yield document
+            yield document, document
 
     def _add(self, obj: JsonObject, place: str) -> None:
         try:
@@ -329,13 +339,13 @@ def _head(obj: Any, place: str) -> _Head:
 
 
 def _json_export(data: bytes) -> _Documents:
-    """Parse a file that is one JSON object of Kubernetes and nothing else. Return no documents for any other file.
+    """Parse a file that is one JSON list of Kubernetes and nothing else. Return no documents for any other file.
 
-    The largest files are of this kind, and each copy of one as text would cost as much memory as its objects.
+    The largest files are of this kind, so the items stay slices of *data* until each is decoded into the type it needs.
     """
-    with suppress(ValueError):  # `_documents` reads what is around the JSON, or reports the error with its line
-        if _EXPORT_START.match(data):
-            return [(1, msgspec.json.decode(repaired(data)), {})]
+    with suppress(*UNREADABLE):  # `_documents` reads what is around the JSON, or reports the error with its line
+        if _EXPORT_START.match(data) and _is_object_list(export := msgspec.json.decode(data, type=_Export)):
+            return [(1, export, {})]
     return []
 
 

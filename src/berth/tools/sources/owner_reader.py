@@ -14,7 +14,7 @@ from berth.kube.session import Api
 from berth.simulated.controllers.state import full_kind
 from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.tools.remedies.templates import controllers_above
-from berth.tools.sources.manifests import trimmed
+from berth.tools.sources.pod_items import trimmed
 from berth.tools.sources.responses import decoded_response
 
 OWNERS_TIMEOUT_S: Final = 2.0  # an operator's broken webhook must not hold up the answer

@@ -5,6 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from berth.simulated.worlds.running_pods import split
 from berth.simulated.worlds.snapshot import Decided, PastDecision, PodMetrics, Snapshot, is_pod_metrics
 from berth.tools.records.lines import DecisionLine, Header
 from berth.tools.records.migrations import migrated_config, migration_notes
@@ -17,8 +18,9 @@ def snapshot_of(moment: Moment, place: str) -> Snapshot:
     origin = f"{place} at {time_text(moment.now_s)}"
     facts = replace(scheduler_facts(moment.header, origin), pasts=moment.pasts, virtual_pods=moment.virtual_pods)
     decisions = [each for line in moment.decisions for each in _by_pod(line)]
-    objects = [each for each in moment.manifests if not is_pod_metrics(each)]  # metrics would slow the simulator down
-    facts = replace(facts, metrics=PodMetrics(list(filter(is_pod_metrics, moment.manifests))))
+    manifests, running = split(moment.items)
+    objects = [each for each in manifests if not is_pod_metrics(each)]  # metrics would slow the simulator down
+    facts = replace(facts, running=running, metrics=PodMetrics(list(filter(is_pod_metrics, manifests))))
     notes = (*facts.notes, _NO_LOCAL_DATA)
     return replace(facts, decisions=decisions, objects=objects, now_s=moment.now_s, notes=notes)
 

@@ -1,6 +1,5 @@
 """Decodes the API server's responses into JSON objects."""
 
-from collections.abc import Hashable
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, TypedDict, cast
@@ -8,11 +7,10 @@ from typing import Any, Final, TypedDict, cast
 import msgspec
 
 from berth.api.json_objects import JsonObject
-from berth.api.pod import Pod
 from berth.kube.json_repair import repaired
-from berth.kube.list_watch_json import UNREADABLE, Decoders, decode_raw_page
-from berth.simulated.worlds.running_pods import RunningPod, only_takes_resources
-from berth.tools.sources.manifests import trimmed
+from berth.kube.list_watch_json import UNREADABLE, decode_raw_page
+from berth.simulated.worlds.running_pods import RunningPod, SourceItem
+from berth.tools.sources.pod_items import lazy_pod_in, pod_manifest
 
 # Pods and nodes are most of a cluster, so they get a fast path. Outside of `managedFields`, they contain no
 # user-supplied JSON that could need `repaired`.
@@ -60,38 +58,28 @@ def decoded_response(body: bytes) -> JsonObject:
 
 
 class PodPages:
-    """Decodes the pages of a pod list, and saves time by not building the full manifests of ordinary running pods.
-
-    An ordinary pod only occupies resources, and no simulated controller acts on it. Such pods are moved from the page
-    to the list `running`, which builds a manifest on demand. One representative stays in its page for each combination
-    of scheduler, priority, owner kinds, and annotation and label keys.
-    """
+    """Decodes the pages of a pod list into `pods`, where ordinary running pods are `RunningPod`s."""
 
     def __init__(self) -> None:
-        self.running: list[RunningPod] = []
-        self._decoders = Decoders(Pod)
-        self._signatures = set[Hashable]()
+        self.pods: list[SourceItem] = []
 
     def decoded(self, body: bytes) -> JsonObject:
-        """Return one page as a PodList, without the pods moved to `running`. Raises `msgspec.MsgspecError`."""
+        """Return one page as a PodList, without the items moved to `pods`.
+
+        Raises `msgspec.MsgspecError` and `InputError`.
+        """
         try:
             page = decode_raw_page(body)
-            pods = self._decoders.page(body).items or ()
         except UNREADABLE:  # the slow path repairs the JSON, or raises the error
             return decoded_response(body)
-        others = []
-        for pod, raw in zip(pods, page.items or (), strict=True):
-            meta = pod.metadata
-            owners = tuple(each.kind for each in meta.owner_references)
-            signature = pod.spec.scheduler_name, pod.spec.priority, owners, *meta.annotations, *meta.labels
-            if only_takes_resources(pod) and signature in self._signatures:
-                self.running.append(RunningPod(pod, partial(_manifest, raw)))
-            else:
-                if only_takes_resources(pod):
-                    self._signatures.add(signature)
-                others.append(_manifest(raw))
-        return {"kind": "PodList", "metadata": {"continue": page.metadata.continue_}, "items": others}
+        for raw in page.items or ():
+            pod = lazy_pod_in(raw, "PodList")
+            self.pods.append(RunningPod(pod, partial(_manifest, raw)) if pod else _manifest(raw))
+        return {"kind": "PodList", "metadata": {"continue": page.metadata.continue_}}
 
 
 def _manifest(raw: msgspec.Raw) -> JsonObject:
-    return trimmed({"apiVersion": "v1", "kind": "Pod", **msgspec.json.decode(raw, type=_Item)})
+    item: Any = raw
+    with suppress(*UNREADABLE):  # `pod_manifest` repairs the JSON
+        item = msgspec.json.decode(raw, type=_Item)
+    return pod_manifest(item, "the API server's pods")

@@ -81,6 +81,7 @@ class Message(msgspec.Struct, frozen=True):
         by_number: its own fields, by number.
         inlined: inlined messages, by number.
         always: the fields that are always written.
+        texts: the names of the fields that hold one string. Most values of an object are such fields.
     """
 
     name: str
@@ -88,9 +89,12 @@ class Message(msgspec.Struct, frozen=True):
     by_number: dict[int, Field]
     inlined: dict[int, Message]
     always: tuple[Field, ...] = ()
+    texts: frozenset[str] = frozenset()
 
     def __post_init__(self) -> None:
         msgspec.structs.force_setattr(self, "always", tuple(each for each in self.fields.values() if each.always))
+        single = (each for each in self.fields.values() if not (each.repeated or each.mapped))
+        msgspec.structs.force_setattr(self, "texts", frozenset(it.name for it in single if it.kind == Letter.TEXT))
 
 
 @cache

@@ -11,7 +11,7 @@ Source: k8s apimachinery/pkg/runtime/serializer/json/json.go and sigs.k8s.io/jso
 import re
 from collections.abc import Callable
 from datetime import UTC, datetime
-from functools import partial
+from operator import is_
 from typing import Any, Final
 
 from berth.api.json_objects import JsonObject, parse_time, rfc3339, rfc3339_micro, without
@@ -83,10 +83,16 @@ def without_empty_fields(known: Message, obj: JsonObject) -> JsonObject:
     """Drop the fields of a normalized object that Go cannot tell from absent ones, such as `schedulerName: ""`."""
     result: JsonObject = {}
     for name, value in obj.items():
+        if value and type(value) is str:
+            result[name] = value
+            continue
         field = known.fields[name]
         if value and field.is_message and not field.mapped:
-            inner = partial(without_empty_fields, field.message)
-            result[name] = list(map(inner, value)) if field.repeated else inner(value)
+            inner = field.message
+            if field.repeated:
+                result[name] = [without_empty_fields(inner, each) for each in value]
+            else:
+                result[name] = without_empty_fields(inner, value)
         elif value or field.always or field.pointer or (field.is_message and not (field.repeated or field.mapped)):
             result[name] = value
     return result
@@ -110,6 +116,8 @@ def _message(known: Message, obj: JsonObject, old: object, place: str, unknown: 
     changed: JsonObject = {field.name: _zero_of(field) for field in known.always if field.name not in obj}
     dropped: list[str] = []
     for name, value in obj.items():
+        if type(value) is str and name in known.texts:
+            continue
         field = known.fields.get(name)
         if field is None:
             if known is not _METADATA_ONLY:
@@ -142,7 +150,7 @@ def _list(known: Message, field: Field, value: Any, old: Any, place: str, unknow
     for index, member in enumerate(value):
         kept = before[index] if index < len(before) else None
         result.append(_single(known, field, member, kept, f"{place}[{index}]", unknown))
-    return result if any(new is not member for new, member in zip(result, value, strict=True)) else value
+    return value if all(map(is_, result, value, strict=True)) else result
 
 
 def _map(known: Message, field: Field, value: Any, old: Any, place: str, unknown: list[str]) -> Any:
@@ -151,6 +159,8 @@ def _map(known: Message, field: Field, value: Any, old: Any, place: str, unknown
     before = old if isinstance(old, dict) else {}
     changed = {}
     for name, member in value.items():
+        if type(member) is str and field.kind == Letter.TEXT:
+            continue
         new = _single(known, field, member, before.get(name), f"{place}.{name}", unknown)
         if new is not member:
             changed[name] = new
