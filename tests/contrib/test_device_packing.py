@@ -1,5 +1,6 @@
 from random import Random
 
+import numpy as np
 import pytest
 from testkit.drivers.core_driver import parts_of
 from testkit.drivers.recordings import Tape
@@ -7,7 +8,8 @@ from testkit.drivers.scheduler_core import DrivenCluster
 from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 
 from berth.api.json_objects import merge_patch
-from berth.contrib import device_room
+from berth.contrib import device_effects, device_room
+from berth.contrib.device_packing import DevicePacking
 from berth.process.runtime.config_loading import registry_of
 from berth.testing import Taint, Toleration, a_node, a_pod, a_world
 from berth.testing.world_api import manifest_of
@@ -173,6 +175,38 @@ def test_a_new_scheduler_gives_the_same_scores_whatever_happened_before(most_kin
         if step % 11 == 10:
             nodes["n6"] = node("n6", 8, taints=[Taint(key="k", effect="NoSchedule")] * (step % 2))
             world.update(nodes["n6"])
+
+
+def scores_of_random_jobs():
+    random = Random(3)
+    nodes = [node(f"n{i}", (4, 8, 0)[i % 3], (32, 48, 10)[i % 3], labels={"pool": f"p{i // 4}"}) for i in range(8)]
+    world = packing(*nodes, waiting("picky", 2, node_selector={"pool": "p0"}), waiting("large", 4, 20))
+    living = []
+    found = []
+    for step in range(24):
+        living.append(job(f"p{step}", *random.choice(((1, 4), (1, 9), (2, 4), (0, 6)))))
+        found.append(scores(world, living[-1]))
+        if step % 4 == 3:
+            world.delete(living.pop(random.randrange(len(living))))
+    return found
+
+
+@pytest.mark.slow
+def test_cached_effects_give_the_scores_of_calculated_ones(monkeypatch):
+    cached = scores_of_random_jobs()
+    monkeypatch.setattr(
+        device_effects.EffectsCache, "of", lambda _cache, _shape, keys, calculate: calculate(np.arange(len(keys)))
+    )
+    assert cached == scores_of_random_jobs()
+    assert len({score for each in cached for score in each.values()}) > 10
+
+
+def test_equal_pods_on_equal_nodes_share_the_calculation(monkeypatch):
+    world = packing(*(node(f"n{i}", 2) for i in range(4)))
+    for i in range(3):
+        world.place(job(f"first-{i}"))
+    monkeypatch.delattr(DevicePacking, "_effects")
+    assert [len(best(world, job(f"later-{i}"))) for i in range(3)] == [1, 2, 1]
 
 
 @pytest.mark.slow

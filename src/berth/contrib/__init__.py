@@ -6,7 +6,7 @@ plugin's name to its module.
 - `pod_state`, `qos_sort`, `node_resources_allocatable` and `preemption_toleration` are short. Read them first.
 - `target_load_packing`, `load_variation_risk_balancing` and `low_risk_over_commitment` score nodes by measured load.
   They share the base class in `load_plugin`.
-- `device_packing` reduces the fragmentation of GPUs and other devices.
+- `device_packing` reduces the fragmentation of GPUs and other devices, with `device_room` and `device_effects`.
 - `daemon_set_room` keeps room on nodes for DaemonSet pods that have not arrived yet.
 - `numa` predicts whether the kubelet can align a pod to NUMA zones.
 """

@@ -18,6 +18,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from berth.contrib.device_effects import Effects, EffectsCache
 from berth.contrib.device_room import WHOLE, Floats, FreeDevices, FreeDevicesReader, Indices, States, equals, hashes
 from berth.v1 import Args, DeviceRequest, Nodes, Plugin, Pod, Scores, Shape
 
@@ -99,19 +100,21 @@ class DevicePacking(Plugin):
         self._counts = np.zeros(0, dtype=np.int64)
         self._shapes = _Shapes({})
         self._supply: _Supply | None = None
+        self._cache = EffectsCache()
 
     def score_nodes(self, pod: Pod, nodes: Nodes) -> Scores:
         if _chooses_for_others(pod, with_preferred=self.after_preferences):
             return np.zeros(len(nodes))
-        if self.args.only_pods_with_devices and not self._need(self.shape_of(pod)):
+        own = self.shape_of(pod)
+        if self.args.only_pods_with_devices and not self._need(own):
             return np.zeros(len(nodes))
         self._update_demand(self.demand(_MOST_SHAPES))
         if not self._shapes.index:
             return np.zeros(len(nodes))
-        losses = self._losses(self.shape_of(pod), nodes.positions)
+        losses, places = self._losses(own, nodes.positions)
         # The least loss must win alone, so round up. The root spends most points on the small differences.
-        scores: Scores = np.maximum(100 - np.ceil(100 * np.sqrt((losses - losses.min()) / _WORST_LOSS)), 0)
-        return scores
+        scores: NDArray[np.float64] = 100 - np.ceil(100 * np.sqrt((losses - losses.min()) / _WORST_LOSS))
+        return np.maximum(scores, 0).take(places)
 
     def _update_demand(self, demand: Mapping[Shape, int]) -> None:
         if demand is self._demand:
@@ -123,14 +126,12 @@ class DevicePacking(Plugin):
         self._counts = np.array([count for shape, count in demand.items() if shape in index])
         self._demand = demand
 
-    def _losses(self, own: Shape, feasible: Indices) -> NDArray[np.float64]:
-        """Return the usable devices that each feasible node would lose.
+    def _losses(self, own: Shape, feasible: Indices) -> tuple[NDArray[np.float64], Indices]:
+        """Return the usable devices that each distinct feasible node would lose, and each node's place among these.
 
-        Equal nodes are calculated once. The old and new states of the nodes that have changed go through the same
-        arrays, and update the supply.
+        The old and new states of the nodes that have changed go through the same arrays, and update the supply.
         """
         shapes = self._shapes
-        need = self._need(own)
         nodes = self.nodes
         states = self._reader.states(nodes)
         selected = np.array([nodes.selected_by(shape) for shape in shapes.selecting])
@@ -140,27 +141,46 @@ class DevicePacking(Plugin):
         if old is None or old.version != version:
             nothing = np.zeros(len(shapes.index), dtype=np.int64)
             old = _Supply(version, np.zeros_like(keys), np.zeros_like(states), selected, nothing)
+            self._cache = EffectsCache()
         (changed,) = (keys != old.keys).nonzero()
         firsts, places = equals(keys.take(feasible))
+        count = len(firsts)
         current = np.concatenate([feasible.take(firsts), changed])
-        resources, traits, index_of, cpu = self._reader.distinct(
-            np.concatenate([states.take(current, axis=1), old.states.take(changed, axis=1)], axis=1),
-            np.concatenate([selected.take(current, axis=1), old.selected.take(changed, axis=1)], axis=1),
-            (*shapes.requests, *need),
-        )
-        both = resources.before_and_after(own.requests["cpu"], own.requests["memory"], need)
-        choice, fill = shapes.usable(both, np.concatenate([traits, traits], axis=1))
-        added, removed = choice.take(index_of[len(firsts) :].reshape(2, -1), axis=1).astype(np.int64).sum(axis=2).T
+
+        def calculate(some: Indices) -> Effects:
+            now = current.take(some[some < len(current)])
+            past = changed.take(some[len(now) :] - len(current))
+            return self._effects(
+                own,
+                np.concatenate([states.take(now, axis=1), old.states.take(past, axis=1)], axis=1),
+                np.concatenate([selected.take(now, axis=1), old.selected.take(past, axis=1)], axis=1),
+            )
+
+        asked = np.concatenate([keys.take(current), old.keys.take(changed)])
+        # Nodes without free devices share one column. Their loss depends on whether the state that stands for them has
+        # CPU and memory for the pod, so it cannot be cached by state. A pod without devices nearly always meets them.
+        effects = self._cache.of(own, asked, calculate) if self._need(own) else None
+        if effects is None or not effects.free[0].take(effects.column_of[:count]).all():
+            effects = calculate(np.arange(len(asked)))
+        added, removed = effects.usable.take(effects.column_of[count:].reshape(2, -1), axis=1).sum(axis=2).T
         supply = self._supply = _Supply(version, keys, states, selected, old.amounts + added - removed)
 
         order = self._order  # floats are added in the order of the demand, which a replay has too
         weights = self._counts / (supply.amounts.take(order) / WHOLE + _LEAST_SUPPLY)
         weights = (weights / weights.sum() / WHOLE).astype(np.float32)
+        before, after = (effects.smoothed.take(order, axis=0) * weights[:, None, None]).sum(axis=0)
+        losses = before - after + _PER_FREE_DEVICE * effects.free[1]
+        return losses.take(effects.column_of[:count]) + _PER_FREE_CORE / 1000 * effects.cpu[:count], places
+
+    def _effects(self, own: Shape, states: States, selected: Mask) -> Effects:
+        shapes = self._shapes
+        need = self._need(own)
+        resources, traits, index_of, cpu = self._reader.distinct(states, selected, (*shapes.requests, *need))
+        both = resources.before_and_after(own.requests["cpu"], own.requests["memory"], need)
+        choice, fill = shapes.usable(both, np.concatenate([traits, traits], axis=1))
+        usable = choice[:, : len(resources.cpu)].astype(np.int64)
         choice += np.float32(_SMOOTH) * (fill - choice)
-        before, after = (choice.take(order, axis=0) * weights[:, None]).sum(axis=0).reshape(2, -1)
-        losses = before - after + _PER_FREE_DEVICE * both.free_devices()[len(before) :]
-        total: NDArray[np.float64] = losses[index_of] + _PER_FREE_CORE / 1000 * cpu
-        return total.take(places)
+        return Effects(usable, choice.reshape(len(choice), 2, -1), both.free_devices().reshape(2, -1), index_of, cpu)
 
     def _need(self, shape: Shape) -> Need:
         resources = self.args.resources
