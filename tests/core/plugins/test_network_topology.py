@@ -1,8 +1,10 @@
 """Gangs on racks and blocks, with the whole core."""
 
+import math
 from collections import Counter
 from itertools import chain, groupby
 
+import numpy as np
 import pytest
 from testkit.builders.config import decoded, with_profile
 from testkit.builders.network import a_hyper_node, gpu_node, gpu_pod, network_profile, rack_of, racked, workers
@@ -13,6 +15,7 @@ from testkit.live.pod_groups import VOLCANO_PROFILE, BuiltInGroups, CustomGroups
 
 from berth.api.json_objects import merge_patch
 from berth.core.config.field_errors import ConfigError
+from berth.core.plugins.network_topology import _places
 from berth.core.search.gangs import greedy
 
 VOLCANO = VolcanoGroups()
@@ -423,3 +426,8 @@ def test_resources_are_reserved_in_one_rack():
     simulation.delete(jobs[0])
     then(simulation)
     assert along_ranks(simulation) == [("a-r0", 2)]
+
+
+@pytest.mark.parametrize("amounts", [[3], [5, 5], [math.inf, 8, 2, 8, math.inf, 0, 3], [-1, -7, -1]])
+def test_equally_full_racks_share_a_place(amounts):
+    assert _places(np.array(amounts)).tolist() == np.unique(amounts, return_inverse=True)[1].tolist()

@@ -15,10 +15,11 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from berth.api.log_record import write
 from berth.api.node import Node
-from berth.core.cluster.columns import ABSENT, Rows
+from berth.core.cluster.columns import ABSENT, Indices, Rows
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.group_kinds import JOB
 from berth.core.cluster.jobs.segments import limits_of
@@ -126,8 +127,8 @@ class NetworkTopology:
         del state
         if (key := self._shared_key(pod)) and np.ptp(self._table.label(key).codes[rows]):
             return self._by_free_slots(pod, key, rows)
-        if has_devices(pod) and (levels := self.tree().shared_levels):  # a profile may have Score without PreScore
-            return self._by_fullness(pod, levels, rows)
+        if has_devices(pod) and (racks := self.tree().racks) is not None:  # a profile may lack PreScore
+            return self._by_fullness(pod, racks.take(rows), rows)
         return np.zeros(len(rows), dtype=np.int64)
 
     def _shared_key(self, pod: PodInfo) -> str:
@@ -153,24 +154,21 @@ class NetworkTopology:
             slots = np.isin(usable, rows).astype(np.int64)
         column = table.label(key)
         domain_slots = np.bincount(column.codes[usable], slots, len(column.values))[column.codes[rows]]
-        return MAX_NODE_SCORE // (1 + np.unique(-domain_slots, return_inverse=True)[1]) ** 3
+        return MAX_NODE_SCORE // (1 + _places(-domain_slots)) ** 3
 
-    def _by_fullness(self, pod: PodInfo, levels: Sequence[Level], rows: Rows) -> Scores:
+    def _by_fullness(self, pod: PodInfo, racks: Indices, rows: Rows) -> Scores:
         """Prefer the rack whose feasible nodes have the fewest free devices. For claims, each node counts as one.
 
-        The nodes of a block that have no rack count as one rack.
+        *racks* has the rack of each node in *rows*.
         """
         table = self._table
-        is_inside = np.logical_or.reduce([each.codes[rows] != ABSENT for each in levels])
-        racks = np.where(is_inside, levels[-1].paths[rows], ABSENT)
         index = table.resource_index(device_resource(pod))
-        free = None if index is None else table.allocatable[index, rows] - table.requested[index, rows]
+        free = None if index is None else (table.allocatable[index] - table.requested[index]).take(rows)
         by_rack = np.bincount(racks, free)
         by_rack[ABSENT] = 0
-        by_rack = np.where(by_rack > 0, by_rack, np.inf)
-        places = np.unique(by_rack, return_inverse=True)[1]
-        scores: Scores = np.where(is_inside, _BEST_SCORE // (1 + places[racks]), 0)
-        return scores
+        scores: Scores = _BEST_SCORE // (1 + _places(np.where(by_rack > 0, by_rack, np.inf)))
+        scores[ABSENT] = 0
+        return scores.take(racks)
 
     def _hyper_node_changed(self, old: Any, new: Any) -> None:
         if not (old and new and old.spec == new.spec):  # Volcano's controller writes the status
@@ -185,6 +183,12 @@ class NetworkTopology:
         line = self._cluster.groups.ancestry(group) if group else []
         keys = [*self._keys, *(each.spec.topology_key for each in line)]
         return queue_if(any(before.metadata.labels.get(key) != after.metadata.labels.get(key) for key in keys))
+
+
+def _places(amounts: NDArray[Any]) -> Indices:
+    """Return how many distinct amounts are less than each one. `np.unique` would take several times as long."""
+    ordered = np.sort(amounts)
+    return ordered[1:][ordered[1:] != ordered[:-1]].searchsorted(amounts, side="right")
 
 
 def _hint_for_hyper_node(pod: PodInfo, old: Any, new: Any) -> Hint:

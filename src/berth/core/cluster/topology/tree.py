@@ -63,6 +63,8 @@ class NetworkTree(msgspec.Struct, frozen=True, eq=False):
         fault: the error message if the topology is missing or invalid.
         shared_levels: the levels whose domains contain several nodes, or failing that all populated levels except the
             hostname. The last one is treated as the rack level.
+        racks: the rack code of each node row, or `ABSENT` outside of all shared levels. The nodes of a block that have
+            no rack count as one rack. None without shared levels.
         by_name: the level for each name. A tier may have several names, and a name may span several tiers.
         notes: warnings about nodes and levels that are ignored or misconfigured.
     """
@@ -70,6 +72,7 @@ class NetworkTree(msgspec.Struct, frozen=True, eq=False):
     levels: tuple[Level, ...] = ()
     fault: str = ""
     shared_levels: tuple[Level, ...] = ()
+    racks: Indices | None = None
     by_name: Mapping[str, Level] = {}
     notes: tuple[str, ...] = ()
 
@@ -141,7 +144,13 @@ def nested(inputs: Sequence[LevelValues], *, joins_names: bool) -> NetworkTree:
         levels.append(Level(name, tier, np.where(indices == 0, ABSENT, inverse + 1), inverse + 1, names))
     in_use = tuple(each for each in levels if each.name != HOSTNAME and each.codes.any())
     shared = tuple(level for level in in_use if _is_shared(level.codes)) or in_use
-    return NetworkTree(tuple(levels), shared_levels=shared, by_name={each.name: each for each in levels})
+    by_name = {each.name: each for each in levels}
+    return NetworkTree(tuple(levels), shared_levels=shared, racks=_racks(shared) if shared else None, by_name=by_name)
+
+
+def _racks(shared_levels: Sequence[Level]) -> Indices:
+    is_inside = np.logical_or.reduce([each.codes != ABSENT for each in shared_levels])
+    return np.where(is_inside, shared_levels[-1].paths, ABSENT)
 
 
 def _is_shared(codes: Indices) -> bool:
