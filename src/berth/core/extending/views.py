@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, lru_cache
 from hashlib import blake2b
 from types import MappingProxyType
 from typing import Any, Final, NoReturn, cast
@@ -31,6 +31,11 @@ class UsageError(Exception):
 def quantity(resource: str, text: str) -> int:
     """An amount such as `"500m"` or `"2Gi"` in the units of `Pod.requests`. Raises `ValueError` if invalid."""
     return amount(resource, nano_value(text))
+
+
+@lru_cache(maxsize=1024)  # a node gets a new view for each pod that comes or goes
+def _amounts(texts: tuple[tuple[str, str], ...]) -> Mapping[str, int]:
+    return MappingProxyType(Counter({name: quantity(name, text) for name, text in texts}))
 
 
 def frozen(value: Any) -> Any:
@@ -257,8 +262,7 @@ class Node(ReadOnly):
     @cached_property
     def allocatable(self) -> Mapping[str, int]:
         """The node's allocatable resources, in the units of `Pod.requests`. A missing resource gives 0."""
-        texts = self._node.status.allocatable
-        return MappingProxyType(Counter({name: quantity(name, text) for name, text in texts.items()}))
+        return _amounts(tuple(self._node.status.allocatable.items()))
 
     @cached_property
     def capacity(self) -> Mapping[str, int]:

@@ -38,7 +38,7 @@ class CustomForm(msgspec.Struct, frozen=True, kw_only=True):
     spec_of: Callable[[Any], GroupSpec]
     has_started: Callable[[Any], bool]
     chart_value: str
-    stays_out: Callable[[ObjectMeta | SucceededMeta], bool] = lambda _: False
+    stays_out: Callable[[ObjectMeta | SucceededMeta], bool] | None = None
     asks_for_gang: bool = True
 
     @property
@@ -51,7 +51,7 @@ class CustomForm(msgspec.Struct, frozen=True, kw_only=True):
         values = getattr(meta, self.section)
         for key in self.keys:
             if name := values.get(key):
-                return "" if self.stays_out(meta) else str(name)
+                return "" if self.stays_out and self.stays_out(meta) else str(name)
         return ""
 
 

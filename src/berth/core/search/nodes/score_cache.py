@@ -77,6 +77,8 @@ class WeightedPlugin(msgspec.Struct, frozen=True, eq=False):
 
     def among(self, state: CycleState, pod: PodInfo, rows: Rows, is_chosen: Mask) -> Scores:
         """Score only the nodes in *rows* that *is_chosen* marks, normalized and weighted. The other nodes get 0."""
+        if np.count_nonzero(is_chosen) == len(rows):
+            return self.final(state, pod, self.raw(state, pod, rows))
         scores = np.zeros(len(rows), dtype=np.int64)
         scores[is_chosen] = self.final(state, pod, self.raw(state, pod, rows[is_chosen]))
         return scores
