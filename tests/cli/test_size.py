@@ -15,6 +15,7 @@ from berth.cli.size import size
 from berth.testing import a_pod, an_object
 from berth.testing.world_api import AnyObject, manifest_of
 from berth.tools.simulate.sizing.initial_estimate import least
+from berth.tools.simulate.sizing.spare_resources import SpareResources
 
 NODE = "--node cpu=4,memory=16Gi"
 PAGE = (Path(__file__).parents[2] / "docs" / "tools" / "capacity.md").read_text("utf-8")
@@ -268,10 +269,10 @@ def steps(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return shown
 
 
-def test_a_count_that_the_total_requests_rule_out_is_not_simulated(steps: list[str]) -> None:
+def test_a_count_that_the_total_requests_rule_out_or_prove_is_not_simulated(steps: list[str]) -> None:
     text = printed(NODE, a_workload("Deployment", "web", cpu="2", replicas=8))
     assert re.findall(r"ou need (\d+) nodes", text) == ["4", "5", "6"]
-    assert [each for each in steps if each.endswith("nodes")] == ["4 nodes", "5 nodes", "6 nodes"]
+    assert [each for each in steps if each.endswith("nodes")] == ["4 nodes"]
 
 
 LICENCE = "example.com/licence"
@@ -316,6 +317,20 @@ def test_the_bound_from_requests_changes_no_result(zone: str, replicas: int, mon
     with_bound = sized(*app)
     monkeypatch.setattr("berth.tools.simulate.sizing.attempts.Attempt.fewest_by_requests", lambda *_: 1)
     assert with_bound == sized(*app)
+
+
+@pytest.mark.sampled(all_slow=True)
+@pytest.mark.parametrize("zones", [2, 3])
+@pytest.mark.parametrize("cpus", [("1", "1"), ("300m", "700m"), ("1500m", "200m")])
+def test_the_proofs_from_spare_resources_change_no_result(
+    zones: int, cpus: tuple[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    app = [a_workload("Deployment", f"web-{index}", cpu=cpu, replicas=5) for index, cpu in enumerate(cpus)]
+    app.append(a_workload("DaemonSet", "agent", cpu="500m"))
+    with_proofs = sized(*app, flags=f"--zones {zones}")
+    for proof in ("cover", "cover_any_placement"):
+        monkeypatch.setattr(SpareResources, proof, lambda *_: False)
+    assert with_proofs == sized(*app, flags=f"--zones {zones}")
 
 
 def test_json_names_the_pods_without_requests_and_those_that_wait_with_one_node_fewer() -> None:

@@ -7,7 +7,8 @@ Read the modules in this order:
 
 1. `results`: `Sizing`, the output, whose JSON fields are a public format.
 2. `new_cluster`, with `daemons` and `missing_objects`: turns the inputs into the objects of a cluster without nodes.
-3. `attempts`, with `node_failures`: `Attempt` simulates one node count.
+3. `attempts`, with `node_failures`: `Attempt` simulates one node count. `spare_resources`, with `worst_packing`,
+   proves the outcome of many failures without a simulation.
 4. `search`: `SizeSearch` searches over node counts. `initial_estimate` and `precreated_pods` make it faster.
 5. `flag_suggestions` advises on pods that never fit, and `busiest_moment` implements ``--peak``.
 

@@ -6,7 +6,7 @@ A volume stays in the zone where it was created.
 import re
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
-from typing import Final, Literal
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -30,11 +30,10 @@ from berth.tools.simulate.scenario import Scenario
 from berth.tools.simulate.scenario_run import Progress, ScenarioRun
 from berth.tools.simulate.sizing.enforced_resources import enforced_resources
 from berth.tools.simulate.sizing.new_cluster import NodeShape
-from berth.tools.simulate.sizing.node_failures import UNREACHABLE, honoring_taints, lose
+from berth.tools.simulate.sizing.node_failures import UNREACHABLE, Failure, honoring_taints, lose
 from berth.tools.simulate.sizing.precreated_pods import Prepared
 from berth.tools.simulate.sizing.results import Demand, Unplaced
-
-Failure = Literal["node", "zone"]
+from berth.tools.simulate.sizing.spare_resources import SpareResources
 
 _GENERATED_VOLUME: Final = re.compile(r"pvc-[0-9a-f-]{36}")
 # The names of provisioned volumes and the taint of failed nodes exist only in the simulation.
@@ -90,6 +89,7 @@ class Attempt:
         self._outcome_without_failure: Outcome | None = None
         self.placed, self.waiting = self._placed(), self._waiting()
         self.daemons = [each.info for each in self.world.cluster.placed_pods() if each.info.key in self._bound_to_nodes]
+        self.spare_resources = SpareResources(self.world, shape, self.placed, self.daemons)
 
     def demands(self) -> list[Demand]:
         """Return for each resource what the placed pods request, and how many nodes that sum would fill."""
@@ -101,20 +101,19 @@ class Attempt:
             demands.append(Demand(name, requests[name], daemons[name], allocatable, nodes))
         return demands
 
-    def fewest_by_requests(self, failure: Failure | None) -> int:
+    def fewest_by_requests(self, failure: Failure | None, most: int) -> int:
         """Return the fewest nodes whose free resources add up to the placed pods' requests, also after the *failure*.
 
         Only the requests that a pod's profile enforces count, so no placement can run all these pods on fewer nodes.
-        The result is at most the simulated node count.
+        The result is at most *most*. Nodes beyond the simulated ones count with the daemon pods of the first node.
         """
         requests = self._enforced_requests()
         daemons = self._daemons_by_node()
-        nodes = self.world.all("Node")
+        simulated = [daemons.get(each["metadata"]["name"], []) for each in self.world.all("Node")]
         total = Counter[str]()
         by_domain = defaultdict[str, Counter[str]](Counter)  # the free resources that one failure removes
-        for count, node in enumerate(nodes, 1):
-            name = node["metadata"]["name"]
-            free = Counter(self._shape.allocatable) - _sum(daemons.get(name, []))
+        for count, node in enumerate(self._shape.nodes(most), 1):
+            free = Counter(self._shape.allocatable) - _sum(simulated[count - 1 if count <= len(simulated) else 0])
             total += free
             if failure == "zone":
                 by_domain[_zone(node)] += free
@@ -122,7 +121,7 @@ class Attempt:
                 by_domain["the largest node"] |= free
             if all(requests <= total - lost for lost in by_domain.values() or [Counter[str]()]):
                 return count
-        return len(nodes)
+        return most
 
     def without_requests(self, pods: Sequence[PodInfo]) -> dict[str, int]:
         """Count for each workload those of the *pods* that request neither CPU nor memory."""
@@ -147,13 +146,17 @@ class Attempt:
 
         Returns the outcome of the first loss after which more nodes are needed. If there is none, the outcome lists the
         workloads that some loss leaves with unplaced pods, which more nodes would not help. Pods that were pending
-        before the loss are ignored.
+        before the loss are ignored. A loss that spare resources provably cover is not simulated.
         """
         before = {each.key for each in self.world.waiting()}
         stranded = []
         for nodes, zones in self._failures(failure):
+            names = {each["metadata"]["name"] for each in nodes}
+            pods = [each for each in self.placed if each.pod.spec.node_name in names]
+            if self.spare_resources.cover(names, pods):
+                continue
             with self.world.trial():
-                found = self._after_loss(nodes, zones, before)
+                found = self._after_loss(nodes, pods, zones, before)
             if found.is_short:
                 return found
             stranded += found.waiting
@@ -180,13 +183,14 @@ class Attempt:
             by_node.setdefault(pod.pod.spec.node_name, []).append(pod)
         return by_node
 
-    def _after_loss(self, nodes: Sequence[JsonObject], zones: Sequence[str], left_out: Container[str]) -> Outcome:
+    def _after_loss(
+        self, nodes: Sequence[JsonObject], pods: Sequence[PodInfo], zones: Sequence[str], left_out: Container[str]
+    ) -> Outcome:
         world = self.world
         events = len(world.history)
         names = {each["metadata"]["name"] for each in nodes}
-        pods = [each for each in self.placed if each.pod.spec.node_name in names]
-        pods.sort(key=self._size)  # the worst order for replacements: small pods take the large gaps first
-        lose(world, nodes, [each.pod for each in pods])
+        # The worst order for replacements: small pods take the large gaps first.
+        lose(world, nodes, [each.pod for each in sorted(pods, key=self._size)])
         if any(each.key not in left_out for each in world.waiting()):
             world.run()
         found = self._outcome(zones, events, left_out)

@@ -1,4 +1,4 @@
-"""Estimates the node count cheaply. The estimate only saves simulations, since every reported count is simulated."""
+"""Estimates the node count cheaply. The estimate only saves simulations, since the search checks every count."""
 
 import math
 from collections.abc import Callable

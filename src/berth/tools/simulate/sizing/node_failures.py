@@ -1,7 +1,7 @@
 """Simulates node failures. As in a real cluster, the Nodes remain with the unreachable taint, and pods are evicted."""
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, Literal
 
 from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.node import Taint
@@ -9,6 +9,8 @@ from berth.api.pod import Pod
 from berth.api.tolerations import NO_EXECUTE, tolerates_all
 from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+
+Failure = Literal["node", "zone"]
 
 UNREACHABLE: Final = "node.kubernetes.io/unreachable"
 _TAINTS: Final = [{"key": UNREACHABLE, "effect": effect} for effect in ("NoSchedule", NO_EXECUTE)]
@@ -27,6 +29,11 @@ def lose(world: SimulatedCluster, nodes: Sequence[JsonObject], pods: Sequence[Po
         _drop_ephemeral_claims(world, pod)
         world.put(pod)
     world.schedule()
+
+
+def leaves_lost_node(pod: Pod) -> bool:
+    """Return True if the pod is evicted from a lost node, and the node's taints keep it from returning."""
+    return _is_evicted(pod) and not tolerates_all(pod.spec.tolerations, [Taint(**each) for each in _TAINTS])
 
 
 def honoring_taints(pod: JsonObject) -> JsonObject:

@@ -4,9 +4,9 @@ Example: ten pods of 1500m, on nodes of 4 CPUs. The total requests need four nod
 five are needed, and six to survive a node failure. A count is too small if adding empty nodes to each zone lets a
 pending pod be scheduled. Pods that stay pending even then are reported separately.
 
-A count is reported if it is enough and the count below it is not. A still smaller count may be enough by luck. Every
-reported count is simulated, but a count whose nodes have less than the pods request in total needs no simulation.
-That total omits the resources that the scheduler does not enforce.
+A count is reported if it is enough and the count below it is not. A still smaller count may be enough by luck. A count
+needs no simulation if its nodes have less than the pods request in total, of a resource that the scheduler enforces.
+Nor does a count that survives a failure wherever the scheduler puts the pods, which `SpareResources` proves.
 """
 
 import math
@@ -25,10 +25,11 @@ from berth.tools.simulate.flag_values import Order
 from berth.tools.simulate.missing_pods import suspended_jobs
 from berth.tools.simulate.scenario import Scenario
 from berth.tools.simulate.scenario_run import ScenarioRun
-from berth.tools.simulate.sizing.attempts import Attempt, Failure, Outcome, worst_of_each
+from berth.tools.simulate.sizing.attempts import Attempt, Outcome, worst_of_each
 from berth.tools.simulate.sizing.flag_suggestions import label_flags, unplaceable
 from berth.tools.simulate.sizing.initial_estimate import first_guess, least
 from berth.tools.simulate.sizing.new_cluster import NodeShape
+from berth.tools.simulate.sizing.node_failures import Failure
 from berth.tools.simulate.sizing.precreated_pods import Prepared, prepare
 from berth.tools.simulate.sizing.results import TWO_PER_ZONE, Sizing, Survival, no_requests_note
 
@@ -71,6 +72,8 @@ class SizeSearch:
         self._on_try = on_try
         self._attempt = lru_cache(_CACHED_ATTEMPTS)(self._simulate)
         self._outcome = cache(self._evaluate)
+        self._is_ample = cache(self._survives_any_placement)
+        self._smallest: Attempt | None = None  # the count that is enough without a failure, once it is known
         with_one_node = replace(snapshot, objects=[*shape.nodes(1), *snapshot.objects])
         unscheduled = ScenarioRun(with_one_node, effective, scenario, snapshot.seed).world
         self._prepared = prepare(snapshot, scenario, unscheduled)
@@ -108,6 +111,7 @@ class SizeSearch:
         """
         zones = len(self._shape.zones)
         attempt = self._attempt(order, nodes, 0)
+        self._smallest = attempt
         if attempt.has_stateful_pods():
             found = replace(found, notes=[*found.notes, _BY_FORCE])
         low = max(nodes, 2)
@@ -155,6 +159,8 @@ class SizeSearch:
 
         Pods are submitted in the given *order*. If *failure* is set, the loss of a node or a zone is simulated too.
         """
+        if self._is_ample(count, failure):
+            return Outcome(False, [])
         outcomes = []
         for run in range(self._runs):
             attempt = (self._before_failure if failure else self._attempt)(order, count, run)
@@ -165,6 +171,9 @@ class SizeSearch:
             if outcomes[-1].is_short:
                 return outcomes[-1]
         return Outcome(False, worst_of_each(each for outcome in outcomes for each in outcome.waiting))
+
+    def _survives_any_placement(self, count: int, failure: Failure | None) -> bool:
+        return bool(failure and self._smallest and self._smallest.spare_resources.cover_any_placement(count, failure))
 
     def _by_sums(self, count: int) -> int:
         return max(1, *(each.nodes for each in self._attempt("created", count, 0).demands()))
@@ -187,7 +196,9 @@ class SizeSearch:
         """
         if not self._outcome(order, count, failure).is_whole:
             return 1
-        return (self._before_failure if failure else self._attempt)(order, count, 0).fewest_by_requests(failure)
+        if self._smallest and self._is_ample(count, failure):
+            return self._smallest.fewest_by_requests(failure, count)
+        return (self._before_failure if failure else self._attempt)(order, count, 0).fewest_by_requests(failure, count)
 
     def _fewest(self, order: Order, failure: Failure | None, low: int, guess: int) -> int | None:
         """Return the smallest node count from *low* on that fits the workloads, or None if it exceeds the maximum.
