@@ -265,7 +265,7 @@ def test_the_search_has_a_limit() -> None:
 @pytest.fixture
 def steps(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     shown: list[str] = []
-    monkeypatch.setattr("berth.cli.progress_line.Steps.trying", lambda _steps, what: shown.append(what))
+    monkeypatch.setattr("berth.cli.progress_line.Steps.trying", lambda _steps, what, _share: shown.append(what))
     return shown
 
 
@@ -306,6 +306,14 @@ def test_only_enforced_requests_rule_out_a_count(fields: dict[str, Any], counts:
 def test_the_progress_counts_the_pods_down(steps: list[str]) -> None:
     printed(f"{NODE} --zones 1", a_workload("Deployment", "web", replicas=3))
     assert steps[1:4] == [f"1 node: {left} left to place" for left in ("2 pods", "1 pod", "0 pods")]
+
+
+def test_the_progress_moves_on_while_nodes_fail(monkeypatch: pytest.MonkeyPatch) -> None:
+    shown: list[tuple[str, float]] = []
+    monkeypatch.setattr("berth.cli.progress_line.Steps.trying", lambda _steps, *step: shown.append(step))
+    printed(f"{NODE} --zones 2", apart("kubernetes.io/hostname", 1), a_workload("Deployment", "db"))
+    shares = [share for what, share in shown if what == "2 nodes, and the failure of a node"]
+    assert shares == [1 / 8, 1.5 / 8]
 
 
 @pytest.mark.slow

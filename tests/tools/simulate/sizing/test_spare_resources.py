@@ -121,7 +121,7 @@ def test_a_configuration_with_further_rules_is_left_to_the_simulation(config):
 def test_the_outcome_equals_that_of_simulating_every_failure(objects, monkeypatch):
     def outcomes():
         attempt = attempt_of(objects)
-        return attempt.after("node"), attempt.after("zone")
+        return [attempt.after(failure, lambda _share: None) for failure in ("node", "zone")]
 
     with_proofs = outcomes()
     monkeypatch.setattr(SpareResources, "cover", lambda *_: False)

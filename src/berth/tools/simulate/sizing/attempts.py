@@ -5,7 +5,7 @@ A volume stays in the zone where it was created.
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from typing import Final
 
 import msgspec
@@ -141,16 +141,19 @@ class Attempt:
         self._outcome_without_failure = self._outcome_without_failure or self._outcome(self._shape.zones, 0)
         return self._outcome_without_failure
 
-    def after(self, failure: Failure) -> Outcome:
+    def after(self, failure: Failure, on_progress: Callable[[float], None]) -> Outcome:
         """Simulate the loss of each node or each zone in turn, as *failure* says, to see if the node count is enough.
 
         Returns the outcome of the first loss after which more nodes are needed. If there is none, the outcome lists the
         workloads that some loss leaves with unplaced pods, which more nodes would not help. Pods that were pending
-        before the loss are ignored. A loss that spare resources provably cover is not simulated.
+        before the loss are ignored. A loss that spare resources provably cover is not simulated. *on_progress* gets the
+        share of the losses that are done.
         """
         before = {each.key for each in self.world.waiting()}
         stranded = []
-        for nodes, zones in self._failures(failure):
+        failures = list(self._failures(failure))
+        for done, (nodes, zones) in enumerate(failures):
+            on_progress(done / len(failures))
             names = {each["metadata"]["name"] for each in nodes}
             pods = [each for each in self.placed if each.pod.spec.node_name in names]
             if self.spare_resources.cover(names, pods):

@@ -32,6 +32,7 @@ from berth.tools.simulate.sizing.new_cluster import NodeShape
 from berth.tools.simulate.sizing.node_failures import Failure
 from berth.tools.simulate.sizing.precreated_pods import Prepared, prepare
 from berth.tools.simulate.sizing.results import TWO_PER_ZONE, Sizing, Survival, no_requests_note
+from berth.tools.simulate.sizing.search_progress import SearchProgress
 
 _MOST_RUNS: Final = 5  # with few pods, one lucky tie-break can save a node
 _PODS_IN_ALL_RUNS: Final = 100  # with many pods, luck evens out, and runs are costly
@@ -48,8 +49,9 @@ _BY_FORCE: Final = (
 class SizeSearch:
     """The search for the number of nodes that the workloads of *snapshot* need. The snapshot must have no nodes.
 
-    *on_try* gets a line of progress for each step. Without *explains_all*, `Survival.one_fewer` is filled only if a
-    failure needs more nodes than it removes, which may save a simulation. Raises `InputError` and `ConfigError`.
+    *on_try* gets the present step, and the estimated share of the work that is done. Without *explains_all*,
+    `Survival.one_fewer` is filled only if a failure needs more nodes than it removes, which may save a simulation.
+    Raises `InputError` and `ConfigError`.
     """
 
     def __init__(
@@ -61,7 +63,7 @@ class SizeSearch:
         *,
         max_nodes: int,
         explains_all: bool,
-        on_try: Callable[[str], None],
+        on_try: Callable[[str, float], None],
     ) -> None:
         self._snapshot = snapshot
         self._effective = effective
@@ -69,7 +71,7 @@ class SizeSearch:
         self._shape = shape
         self._max_nodes = max_nodes
         self._explains_all = explains_all
-        self._on_try = on_try
+        self._progress = SearchProgress(on_try, has_zones=len(shape.zones) > 1)
         self._attempt = lru_cache(_CACHED_ATTEMPTS)(self._simulate)
         self._outcome = cache(self._evaluate)
         self._is_ample = cache(self._survives_any_placement)
@@ -110,6 +112,7 @@ class SizeSearch:
         *nodes* is the count that is enough without any failure. With only one zone, the second result is omitted.
         """
         zones = len(self._shape.zones)
+        self._progress.begin_search("node")
         attempt = self._attempt(order, nodes, 0)
         self._smallest = attempt
         if attempt.has_stateful_pods():
@@ -124,6 +127,7 @@ class SizeSearch:
         yield replace(found, node_loss=node_loss)
         if zones == 1:
             return
+        self._progress.begin_search("zone")
         zone_loss = self._survival(order, "zone", node_loss.nodes or low, math.ceil(nodes * zones / (zones - 1)))
         if zone_loss.nodes == node_loss.nodes:  # one fewer fails at the loss of a node already
             zone_loss = replace(zone_loss, one_fewer=node_loss.one_fewer)
@@ -138,7 +142,7 @@ class SizeSearch:
 
         def survives(count: int) -> bool:
             attempts = (self._new_attempt(self._prepared, shape, order, count, run) for run in range(self._runs))
-            return all(each.outcome().is_whole and each.after("node").is_whole for each in attempts)
+            return all(each.outcome().is_whole and self._after(each, count, "node").is_whole for each in attempts)
 
         return least(survives, 2, nodes + 1, min(most, self._max_nodes))
 
@@ -147,12 +151,20 @@ class SizeSearch:
         return self._new_attempt(Prepared(self._snapshot), self._shape, order, count, run)
 
     def _new_attempt(self, sources: Prepared, shape: NodeShape, order: Order, count: int, run: int) -> Attempt:
-        def show_progress(_at_s: float, waiting: int, _share_done: float | None) -> None:
-            self._on_try(f"{counted(count, 'node')}: {counted(waiting, 'pod')} left to place")
+        def show_progress(_at_s: float, waiting: int, share_done: float | None) -> None:
+            self._progress.show(f"{counted(count, 'node')}: {counted(waiting, 'pod')} left to place", share_done or 0)
 
-        self._on_try(counted(count, "node"))
+        self._progress.show(counted(count, "node"), 0)
         scenario = replace(self._scenario, order=order)
-        return Attempt(sources, self._effective, scenario, shape, count, self._snapshot.seed + run, show_progress)
+        attempt = Attempt(sources, self._effective, scenario, shape, count, self._snapshot.seed + run, show_progress)
+        self._progress.end_step()
+        return attempt
+
+    def _after(self, attempt: Attempt, count: int, failure: Failure) -> Outcome:
+        step = f"{counted(count, 'node')}, and the failure of a {failure}"
+        outcome = attempt.after(failure, partial(self._progress.show, step))
+        self._progress.end_step()
+        return outcome
 
     def _evaluate(self, order: Order, count: int, failure: Failure | None) -> Outcome:
         """Simulate *count* nodes with each random seed, and return the worst outcome.
@@ -166,8 +178,7 @@ class SizeSearch:
             attempt = (self._before_failure if failure else self._attempt)(order, count, run)
             outcomes.append(attempt.outcome())
             if failure and not outcomes[-1].is_short:
-                self._on_try(f"{counted(count, 'node')}, and the failure of a {failure}")
-                outcomes[-1] = attempt.after(failure)
+                outcomes[-1] = self._after(attempt, count, failure)
             if outcomes[-1].is_short:
                 return outcomes[-1]
         return Outcome(False, worst_of_each(each for outcome in outcomes for each in outcome.waiting))
