@@ -64,9 +64,10 @@ def read_moment(path: Path, at: str = "", pod: str = "", limits: InputLimits = N
     """
     segments = segments_of(path, limits)
     until_s = _parse_at(at, segments) if at else math.inf
-    if pod:
-        until_s = _placed_at_s(segments, pod, until_s)
-    return _moment_at(segments, until_s)
+    moment = _moment_at(segments, until_s)
+    has_decisions = moment.decisions or len(segments) > 1  # a dump has none, and is read only once
+    placed_s = _placed_at_s(segments, pod, until_s) if pod and has_decisions else until_s
+    return moment if placed_s == until_s else _moment_at(segments, placed_s)
 
 
 def moment_of(data: bytes, place: str, limits: InputLimits = NO_LIMITS) -> Moment:
