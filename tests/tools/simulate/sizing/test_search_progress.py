@@ -20,5 +20,5 @@ def test_the_share_counts_the_searches_that_follow():
     assert shares_of(1, search="node") == [0.5 / 8]
 
 
-def test_a_search_with_more_steps_than_usual_never_looks_complete():
-    assert shares_of(6, search="zone")[3:] == [3.5 / 4, 4.5 / 5, 5.5 / 6]
+def test_a_search_with_more_steps_than_usual_still_expects_the_failures_after_a_placement():
+    assert shares_of(6, search="zone")[3:] == [3.5 / 4, 4.5 / 6, 5.5 / 6]

@@ -31,7 +31,9 @@ class SearchProgress:
 
     def show(self, step: str, share_of_step: float) -> None:
         present, *later = (_USUAL_STEPS[each] for each in self._searches)
-        steps = max(present, self._steps_done + 1) + sum(later)
+        places_pods_for_failures = self._searches[0] is not None and self._steps_done % 2 == 0
+        certain_steps = self._steps_done + (2 if places_pods_for_failures else 1)
+        steps = max(present, certain_steps) + sum(later)
         self._show(step, (self._steps_done + share_of_step) / steps)
 
     def end_step(self) -> None:
