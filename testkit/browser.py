@@ -19,8 +19,8 @@ from testkit.servers.clusters import EmbeddedCluster
 from testkit.servers.controlplane import free_ports
 
 from berth.api.json_objects import JsonObject
-from berth.cli.parsers.ui import ui_parser
-from berth.cli.ui import UiServer
+from berth.cli.commands.ui import UiServer
+from berth.cli.flags.parsers.ui import ui_parser
 
 _NAMES = ("chromium", "chromium-browser", "google-chrome")
 _OFFLINE = (
@@ -83,7 +83,9 @@ def berth_ui(*arguments: str | Path) -> Iterator[str]:
 def saved_page(folder: Path, command: str, *arguments: str | Path) -> str:
     """The address of the command's output with ``-o html``."""
     with (folder / "page.html").open("w", encoding="ascii") as file, redirect_stdout(file):
-        assert getattr(import_module(f"berth.cli.{command}"), command)([*map(str, arguments), "-o", "html"]) == 0
+        assert (
+            getattr(import_module(f"berth.cli.commands.{command}"), command)([*map(str, arguments), "-o", "html"]) == 0
+        )
     return (folder / "page.html").as_uri()
 
 

@@ -8,7 +8,7 @@ from contextlib import chdir, redirect_stdout
 import msgspec
 from testkit.worlds import SIX_NODES
 
-from berth.cli.simulate import simulate
+from berth.cli.commands.simulate import simulate
 from berth.testing.world_api import AnyObject, manifest_of
 from berth.tools.simulate.results import RunResult, Simulation
 

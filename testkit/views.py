@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from berth.cli.cluster_copy_answers import CopyAnswers
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.explain.explanation import explain
 from berth.tools.records.capture import capture
 from berth.tools.records.dumps import dump_lines

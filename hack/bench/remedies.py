@@ -16,11 +16,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from berth.cli.cluster_copy_answers import answers_on
-from berth.cli.parsers.explain import explain_parser
-from berth.cli.pod_names import parse_name
+from berth.cli.flags.copy_options import rules_of
+from berth.cli.flags.parsers.explain import explain_parser
+from berth.cli.flags.remedy_options import search_options
 from berth.process.runtime.garbage_collection import COLLECT_AFTER
 from berth.simulated.worlds.snapshot import Snapshot
+from berth.tools.answers.cluster_copy_answers import answers_on
+from berth.tools.answers.pod_names import parse_name
 
 Json = dict[str, Any]
 
@@ -122,7 +124,9 @@ def main() -> int:
     options = parser.parse_args()
     gc.set_threshold(*COLLECT_AFTER)
     args = explain_parser().parse_args(["--time", options.time])
-    world = answers_on(args, Snapshot(list(running()), now_s=1.8e9)).world
+    rules = rules_of(args)
+    search = search_options(args)
+    world = answers_on(rules, Snapshot(list(running()), now_s=1.8e9), search).world
     world.run()
     node = world.get("Node", "", "node-4") or {}
     world.put({**node, "spec": {**node["spec"], "unschedulable": True}})
@@ -132,7 +136,7 @@ def main() -> int:
             world.run()
             waiting = [each for each in world.waiting() if each.metadata.labels["app"] == NAME]
             snapshot = replace(world.snapshot(), notes=())
-        answers = answers_on(args, snapshot)
+        answers = answers_on(rules, snapshot, search)
         start_s = time.process_time()
         found = answers.about_one(parse_name(waiting[0].metadata.name, "default"))
         print(f"{name:10}{time.process_time() - start_s:6.1f} s CPU  {len(waiting)} waiting. {found.searched}")

@@ -5,9 +5,9 @@ import json
 import msgspec
 from hack.pages.parts.markdown import DOCS
 
+from berth.tools.explain.batch.jobs import Jobs
+from berth.tools.explain.batch.queues import Queues
 from berth.tools.explain.document import Explanation, Overview
-from berth.tools.explain.jobs import Jobs
-from berth.tools.explain.queues import Queues
 from berth.tools.shadow.results import ShadowReport
 from berth.tools.simulate.results import Simulation
 from berth.tools.simulate.sizing.results import Sizing

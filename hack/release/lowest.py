@@ -11,8 +11,8 @@ UV = Path(sys.executable).with_name("uv")
 ENVIRONMENT = ROOT / "build" / "lowest"
 TESTS = (
     "tests/api",
-    "tests/cli/test_demo.py",
-    "tests/cli/test_dump.py",
+    "tests/cli/commands/test_demo.py",
+    "tests/cli/commands/test_dump.py",
     "tests/core/cluster",
     "tests/core/plugins/dynamic_resources/test_cel.py",
     "tests/kube",

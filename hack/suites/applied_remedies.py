@@ -25,7 +25,7 @@ from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 
 from berth.api.json_objects import JsonObject, without
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 from berth.testing import an_object
 from berth.tools.remedies.edits import exact_text
 

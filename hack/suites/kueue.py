@@ -20,7 +20,7 @@ from testkit.servers.controlplane import ControlPlane
 from testkit.servers.scheduler import SchedulerProcess
 
 from berth.api.json_objects import merge_patch
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 
 PATIENCE_S = 90.0
 POLL_S = 0.5

@@ -15,8 +15,8 @@ from berth.core.config.options import RunOptions
 from berth.kube.clock import Clock
 from berth.process.metrics.client_metrics import ClientMetrics
 from berth.process.metrics.instruments import MetricRegistry
-from berth.process.runtime.config_files import ConfigFiles
 from berth.process.runtime.process import Process
+from berth.tools.configs.config_files import ConfigFiles
 
 ALONE = {"leaderElect": False}
 

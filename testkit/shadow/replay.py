@@ -9,10 +9,11 @@ from pathlib import Path
 
 import msgspec
 
-from berth.cli.parsers.shadow import shadow_parser
-from berth.cli.source_options import config_for
+from berth.cli.flags.copy_options import rules_of
+from berth.cli.flags.parsers.shadow import shadow_parser
 from berth.core.config.effective import EffectiveConfig
 from berth.simulated.worlds.snapshot import Snapshot
+from berth.tools.copies.copy_configs import config_for
 from berth.tools.shadow.results import ShadowReport
 from berth.tools.shadow.shadow import Shadow
 
@@ -27,7 +28,7 @@ class _Event(msgspec.Struct, rename="camel"):
 
 
 def config(file: Path | str = "default", version: str = "v1.37.3") -> EffectiveConfig:
-    return config_for(shadow_parser().parse_args([]), Snapshot(version=version), str(file))
+    return config_for(rules_of(shadow_parser().parse_args([])), Snapshot(version=version), str(file))
 
 
 def replay(events_file: Path, *config_files: Path | str) -> ShadowReport:

@@ -4,7 +4,7 @@ import pytest
 import yaml
 from e2e import helm
 
-from berth.cli.parsers.operator import operator_parser
+from berth.cli.flags.parsers.operator import operator_parser
 
 
 def rendered(*flags):

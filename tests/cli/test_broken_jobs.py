@@ -78,9 +78,8 @@ def live(monkeypatch, capsys):
 
     def run(line, *objects, **rights):
         api = Api([NODE, *objects], **rights)
-        for module in ("source_options", "single_namespace_source", "leader_query"):
-            monkeypatch.setattr(f"berth.cli.{module}.open_session", lambda _: nullcontext(api))
-        monkeypatch.setattr("berth.cli.leader_options.find_leader", no_leader)
+        monkeypatch.setattr("berth.tools.sources.connection.Connection.session", lambda _: nullcontext(api))
+        monkeypatch.setattr("berth.tools.sources.leader_choice.find_leader", no_leader)
         main([*line.split(), "-n", "default", *["--time=0"] * line.startswith("why")])
         return "".join(capsys.readouterr())
 

@@ -7,9 +7,9 @@ from importlib import import_module
 
 import pytest
 
+from berth.cli.flags.parsers.operator import API_NAMES
 from berth.cli.help_and_version import print_help_or_version
 from berth.cli.main import COMMANDS, main
-from berth.cli.parsers.operator import API_NAMES
 from berth.process.operator.kopf_operator import APIS
 
 RUN_EACH = """
@@ -29,7 +29,7 @@ for line in sys.argv[1:]:
 def subcommands():
     for command in sorted(COMMANDS.keys() - {"run", "doctor"}):  # these two take kube-scheduler's flags
         module = command.replace("-", "_")
-        parser = getattr(import_module(f"berth.cli.parsers.{module}"), f"{module}_parser")()
+        parser = getattr(import_module(f"berth.cli.flags.parsers.{module}"), f"{module}_parser")()
         for choices in (each.choices for each in parser._actions if isinstance(each.choices, dict)):
             yield from (f"{command} {name}" for name, each in choices.items() if isinstance(each, ArgumentParser))
 

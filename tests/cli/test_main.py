@@ -43,7 +43,7 @@ def ran(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, list[str]]]:
 
     def fake_import(path: str) -> ModuleType:
         package, _, name = path.rpartition(".")
-        assert package == "berth.cli"
+        assert package == "berth.cli.commands"
 
         def command(words: Sequence[str]) -> int:
             commands.append((name, list(words)))

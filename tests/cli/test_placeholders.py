@@ -116,8 +116,7 @@ def test_a_dump_without_names_still_has_a_placeholder(berth):
 @pytest.mark.parametrize("rights", [{}, {"refused": ("nodes",), "local": ("pods",)}], ids=["all", "one namespace"])
 def test_the_live_cluster(berth, monkeypatch, rights):
     api = ListingApi([*OTHERS, KEEPER, RIVAL], **rights)
-    for module in ("source_options", "single_namespace_source", "leader_query"):
-        monkeypatch.setattr(f"berth.cli.{module}.open_session", lambda _: nullcontext(api))
+    monkeypatch.setattr("berth.tools.sources.connection.Connection.session", lambda _: nullcontext(api))
     assert NAME not in berth(f"explain -n {NAMESPACE} --no-leader")[1]
     assert berth(f"explain {NAME} -n {NAMESPACE} --no-leader")[1].startswith(ITSELF)
     assert berth("explain rival -n default --no-leader")[1].startswith(KEPT) == (not rights)

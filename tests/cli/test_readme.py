@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from berth.cli.flags import parse_flags
-from berth.cli.parsers.config import config_parser
+from berth.cli.flags.parsers.config import config_parser
+from berth.cli.flags.scheduler_flags import parse_flags
 
 ROOT = Path(__file__).parents[2]
 PAGES = (

@@ -7,10 +7,11 @@ import pytest
 from testkit.live.manifests import a_node
 from testkit.printed_edits import printed_remedies, with_printed_edits
 
-from berth.cli.explain import explain
-from berth.cli.parsers.explain import explain_parser
-from berth.cli.source_options import config_of_copy
+from berth.cli.commands.explain import explain
+from berth.cli.flags.copy_options import rules_of
+from berth.cli.flags.parsers.explain import explain_parser
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.copies.copy_configs import config_of_copy
 from berth.tools.sources.files import read_files
 
 NODES = [a_node(name, cpu="2") for name in "ab"]
@@ -49,7 +50,7 @@ def gang(least):
 
 def settled(*files):
     snapshot = read_files(files)
-    world = SimulatedCluster(snapshot, config_of_copy(explain_parser().parse_args(FLAGS), snapshot))
+    world = SimulatedCluster(snapshot, config_of_copy(rules_of(explain_parser().parse_args(FLAGS)), snapshot))
     world.run()
     return world
 

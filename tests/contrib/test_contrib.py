@@ -25,7 +25,7 @@ def test_only_a_wanted_plugin_is_imported() -> None:
     code = """
 import sys
 from berth.core.config.options import RunOptions
-from berth.process.runtime.plugin_sources import find_plugins
+from berth.tools.configs.plugin_sources import find_plugins
 print(*find_plugins(RunOptions(), ["QOSSort"]), *(name for name in sys.modules if name.startswith("berth.contrib.")))
 """
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == "QOSSort berth.contrib.qos_sort\n"

@@ -10,10 +10,10 @@ from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_wit
 from berth.api.json_objects import merge_patch
 from berth.contrib import device_effects, device_room
 from berth.contrib.device_packing import DevicePacking
-from berth.process.runtime.config_loading import registry_of
 from berth.testing import Taint, Toleration, a_node, a_pod, a_world
 from berth.testing.world_api import manifest_of
 from berth.testing.world_config import world_config
+from berth.tools.configs.config_loading import registry_of
 from berth.tools.records.recording_files import RecordingFile
 from berth.tools.records.replay import Replay
 

@@ -8,7 +8,7 @@ import pytest
 from hack.pages.parts.commands import PARSERS
 from hack.pages.parts.markdown import DOCS
 
-from berth.cli.flag_table import FLAGS
+from berth.cli.flags.flag_table import FLAGS
 from berth.cli.main import COMMANDS, main
 
 REFERENCE = (DOCS / "reference" / "commands.md").read_text("utf-8")

@@ -9,7 +9,7 @@ from hack.pages.parts.markdown import DOCS
 from testkit.simulations import printed
 
 from berth.cli.main import main
-from berth.cli.terminal_output import WIDEST
+from berth.cli.terminal.terminal_output import WIDEST
 from berth.testing import a_pod
 from berth.testing.world_api import manifest_of
 

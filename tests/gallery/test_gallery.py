@@ -12,14 +12,16 @@ import msgspec
 import pytest
 from testkit.fakes.listing_api import ListingApi
 
-from berth.cli import leader_options, leader_query, queues, single_namespace_source, source_options
+from berth.cli.flags.copy_options import rules_of
+from berth.cli.flags.parsers.explain import explain_parser
 from berth.cli.main import main
-from berth.cli.parsers.explain import explain_parser
 from berth.process.runtime.serving import query_pages
 from berth.simulated.controllers import volumes
 from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.sources import live
+from berth.tools.copies.copy_configs import config_of_copy
+from berth.tools.sources import leader_choice, live
+from berth.tools.sources.connection import Connection
 from berth.tools.sources.files import read_files
 from berth.tools.sources.leader import NotInstalledError
 
@@ -74,7 +76,7 @@ def scheduled_cluster() -> SimulatedCluster:
     """Load input.yaml, create the pods of its workloads, and try each pending pod."""
     args = explain_parser().parse_args(["--config=config.yaml"] if Path("config.yaml").exists() else [])
     snapshot = read_files(["input.yaml"])
-    world = SimulatedCluster(snapshot, source_options.config_of_copy(args, snapshot))
+    world = SimulatedCluster(snapshot, config_of_copy(rules_of(args), snapshot))
     world.reconcile()
     world.schedule()
     return world
@@ -96,9 +98,8 @@ def serve_live(monkeypatch: pytest.MonkeyPatch, *, is_tenant: bool, has_leader: 
             raise NotInstalledError("no Lease names a Berth")
         return InProcessLeader(world, is_tenant=is_tenant)
 
-    for module in (source_options, single_namespace_source, leader_query, queues):
-        monkeypatch.setattr(module, "open_session", lambda _: nullcontext(api))
-    monkeypatch.setattr(leader_options, "find_leader", find_leader)
+    monkeypatch.setattr(Connection, "session", lambda _: nullcontext(api))
+    monkeypatch.setattr(leader_choice, "find_leader", find_leader)
     monkeypatch.setattr(live, "time", SimpleNamespace(time=lambda: world.now_s))
 
 

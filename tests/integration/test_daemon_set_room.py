@@ -13,10 +13,10 @@ from testkit.servers.client import NODES, PODS, ApiClient
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane, free_ports
 
-from berth.cli.doctor import doctor
-from berth.cli.dump import dump
-from berth.cli.explain import explain
-from berth.cli.simulate import simulate
+from berth.cli.commands.doctor import doctor
+from berth.cli.commands.dump import dump
+from berth.cli.commands.explain import explain
+from berth.cli.commands.simulate import simulate
 
 pytestmark = [pytest.mark.real, pytest.mark.any_version, pytest.mark.timeout(300)]
 

@@ -18,8 +18,8 @@ import yaml
 from e2e.controlplane.build import DEFAULT_MINOR
 from msgspec.structs import fields
 
-from berth.cli.config import config
-from berth.cli.flags import EarlyExit, parse_flags
+from berth.cli.commands.config import config
+from berth.cli.flags.scheduler_flags import EarlyExit, parse_flags
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.config.versions import ROWS
 from berth.core.registry import IN_TREE

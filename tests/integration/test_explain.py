@@ -16,7 +16,7 @@ from testkit.servers.clusters import RealCluster
 from testkit.servers.scheduler import SchedulerProcess
 from testkit.twins.event_twin import added_up
 
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 from berth.cli.kubectl_completion import complete_why
 from berth.tools.explain.document import Explanation
 

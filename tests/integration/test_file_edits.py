@@ -11,7 +11,7 @@ from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 from testkit.worlds import a_workload
 
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 
 pytestmark = pytest.mark.any_version
 

@@ -33,9 +33,9 @@ from testkit.servers.controlplane import ControlPlane, free_ports
 from testkit.servers.kubelet import forwarding_kubelet
 
 from berth.api.json_objects import JsonObject, replaced
-from berth.cli.dump import dump
-from berth.cli.explain import explain
-from berth.cli.queues import queues
+from berth.cli.commands.dump import dump
+from berth.cli.commands.explain import explain
+from berth.cli.commands.queues import queues
 from berth.kube.caller_tokens import POLICY_MESSAGE, UserInfo, audiences_of
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
 from berth.kube.leases import CONTACT_ANNOTATION, Contact
@@ -365,7 +365,7 @@ def run_command(words: list[str]) -> str:
         with berth_ui(*arguments) as url:
             return read_json(f"{url}state")["source"]
     with redirect_stdout(StringIO()) as output:
-        assert getattr(import_module(f"berth.cli.{name}"), name)(arguments) == 0
+        assert getattr(import_module(f"berth.cli.commands.{name}"), name)(arguments) == 0
     return output.getvalue()
 
 

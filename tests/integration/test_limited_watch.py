@@ -14,7 +14,7 @@ from testkit.servers.client import object_path
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 
-from berth.cli.doctor import doctor
+from berth.cli.commands.doctor import doctor
 
 pytestmark = pytest.mark.real
 

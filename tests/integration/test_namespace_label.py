@@ -21,7 +21,7 @@ from berth.api.placeholders import placeholder_for
 from berth.api.pod import Pod
 from berth.api.volcano import ADMITTED_ANNOTATION, QUEUE_ANNOTATION
 from berth.core.config.releases import numbers_of
-from berth.tools.explain.scheduler_name_policy import CLAIM_PODS_ANNOTATION
+from berth.tools.explain.facts.scheduler_name_policy import CLAIM_PODS_ANNOTATION
 
 pytestmark = pytest.mark.timeout(300)
 

@@ -15,8 +15,8 @@ from testkit.servers.controlplane import ControlPlane
 
 from berth.api.json_objects import merge_patch
 from berth.api.volcano import ADMITTED_ANNOTATION, NAMESPACES_ANNOTATION
-from berth.cli.doctor import doctor
-from berth.tools.explain.scheduler_name_policy import SENT_TO_ANNOTATION
+from berth.cli.commands.doctor import doctor
+from berth.tools.explain.facts.scheduler_name_policy import SENT_TO_ANNOTATION
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -23,8 +23,8 @@ from testkit.servers.controlplane import ControlPlane, free_ports
 from testkit.servers.kubelet import forwarding_kubelet
 
 from berth.api.json_objects import merge_patch
-from berth.cli.doctor import doctor
-from berth.cli.explain import explain
+from berth.cli.commands.doctor import doctor
+from berth.cli.commands.explain import explain
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -9,7 +9,7 @@ from testkit.servers.client import PODS
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 
 pytestmark = [pytest.mark.real, pytest.mark.any_version, pytest.mark.timeout(300)]
 

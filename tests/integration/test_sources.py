@@ -13,12 +13,13 @@ from testkit.servers.clusters import RealCluster
 from testkit.worlds import a_workload, ended, waiting, world_of
 
 from berth.api.pod import Pod
-from berth.cli.shared_flags import add_world_options
-from berth.cli.source_options import read_sources
+from berth.cli.flags.copy_options import copy_options
+from berth.cli.flags.shared_flags import add_world_options
 from berth.core.cluster.pods import PodInfo
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.testing import an_object
+from berth.tools.copies.reading import read_sources
 
 pytestmark = pytest.mark.real
 
@@ -26,7 +27,7 @@ pytestmark = pytest.mark.real
 def read(cluster: RealCluster, source: str, *flags: str) -> Snapshot:
     parser = ArgumentParser()
     add_world_options(parser)
-    return read_sources(parser.parse_args([f"--kubeconfig={cluster.kubeconfig}", *flags]), [source])
+    return read_sources(copy_options(parser.parse_args([f"--kubeconfig={cluster.kubeconfig}", *flags]), [source]))
 
 
 def test_lists_and_the_output_of_kubectl_give_the_same_pods(

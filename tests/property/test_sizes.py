@@ -9,8 +9,8 @@ from contextlib import redirect_stdout
 import pytest
 from testkit.worlds import a_workload
 
-from berth.cli.simulate import simulate
-from berth.cli.size import size
+from berth.cli.commands.simulate import simulate
+from berth.cli.commands.size import size
 from berth.testing import an_object
 from berth.tools.simulate.sizing.new_cluster import USUAL_SIZE, NodeShape
 

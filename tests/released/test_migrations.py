@@ -12,9 +12,9 @@ import zstandard
 from testkit.servers.clusters import EmbeddedCluster
 
 from berth.api.move_taints import MOVE_TAINT_KEY
-from berth.cli import source_options
 from berth.cli.main import main
 from berth.tools.records.point_in_time import moment_of
+from berth.tools.sources.leader_choice import LeaderChoice
 
 WITH_JOB_RULES = Path(__file__).with_name("f713d47") / "job-rules.dump"
 WITH_TAINTS = Path(__file__).with_name("4c6d5ab") / "taints"
@@ -65,10 +65,10 @@ def test_the_configuration_of_a_leader_with_the_setting_is_used(printed, monkeyp
             assert path == "/dump?only=header"
             return msgspec.json.decode(unpacked(WITH_JOB_RULES).splitlines()[0], type=document)
 
-    async def find_leader(_args, _session):
+    async def find_leader(_choice, _session):
         return Leader()
 
-    monkeypatch.setattr(source_options, "leader_for_copy", find_leader)
+    monkeypatch.setattr(LeaderChoice, "find_for_copy", find_leader)
     with EmbeddedCluster(tmp_path) as cluster:
         text = printed("simulate", "live", f"--kubeconfig={cluster.kubeconfig}", "-n", "default", "-o", "json")
     assert NOTE in text

@@ -4,28 +4,33 @@ import re
 from argparse import SUPPRESS, Action, ArgumentParser, _SubParsersAction
 from collections.abc import Callable, Iterator
 
-from berth.cli.flag_parser import short_usage
-from berth.cli.flag_table import FLAGS, GROUPS, Flag
-from berth.cli.flags import parse_flags
-from berth.cli.leader_options import add_leader_options
-from berth.cli.parsers.config import config_parser
-from berth.cli.parsers.demo import demo_parser
-from berth.cli.parsers.dump import dump_parser
-from berth.cli.parsers.example import example_parser
-from berth.cli.parsers.explain import explain_parser
-from berth.cli.parsers.jobs import jobs_parser
-from berth.cli.parsers.move import move_parser
-from berth.cli.parsers.operator import operator_parser
-from berth.cli.parsers.plugin import plugin_parser
-from berth.cli.parsers.queues import queues_parser
-from berth.cli.parsers.release_holds import release_holds_parser
-from berth.cli.parsers.replay import replay_parser
-from berth.cli.parsers.sandbox import sandbox_parser
-from berth.cli.parsers.shadow import shadow_parser
-from berth.cli.parsers.simulate import simulate_parser
-from berth.cli.parsers.size import size_parser
-from berth.cli.parsers.ui import ui_parser
-from berth.cli.shared_flags import add_cluster_options, add_remedy_options, add_scheduler_options, add_world_options
+from berth.cli.flags.flag_parser import short_usage
+from berth.cli.flags.flag_table import FLAGS, GROUPS, Flag
+from berth.cli.flags.leader_flags import add_leader_options
+from berth.cli.flags.parsers.config import config_parser
+from berth.cli.flags.parsers.demo import demo_parser
+from berth.cli.flags.parsers.dump import dump_parser
+from berth.cli.flags.parsers.example import example_parser
+from berth.cli.flags.parsers.explain import explain_parser
+from berth.cli.flags.parsers.jobs import jobs_parser
+from berth.cli.flags.parsers.move import move_parser
+from berth.cli.flags.parsers.operator import operator_parser
+from berth.cli.flags.parsers.plugin import plugin_parser
+from berth.cli.flags.parsers.queues import queues_parser
+from berth.cli.flags.parsers.release_holds import release_holds_parser
+from berth.cli.flags.parsers.replay import replay_parser
+from berth.cli.flags.parsers.sandbox import sandbox_parser
+from berth.cli.flags.parsers.shadow import shadow_parser
+from berth.cli.flags.parsers.simulate import simulate_parser
+from berth.cli.flags.parsers.size import size_parser
+from berth.cli.flags.parsers.ui import ui_parser
+from berth.cli.flags.scheduler_flags import parse_flags
+from berth.cli.flags.shared_flags import (
+    add_cluster_options,
+    add_remedy_options,
+    add_scheduler_options,
+    add_world_options,
+)
 
 PARSERS = {
     "explain": explain_parser,

@@ -18,7 +18,7 @@ from hack.suites.shadow.traffic import MIN_NODES, Traffic, traffic_of, with_stra
 from testkit.servers.controlplane import ControlPlane
 from testkit.shadow.replay import replay
 
-from berth.cli.parsers.shadow import shadow_parser
+from berth.cli.flags.parsers.shadow import shadow_parser
 from berth.tools.shadow.report_text import summary
 
 _ALL = "all"

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from importlib import import_module
 
-from berth.cli.flags import EarlyExit, parse_flags
-from berth.cli.parsers.doctor import parse_doctor_flags
+from berth.cli.flags.parsers.doctor import parse_doctor_flags
+from berth.cli.flags.scheduler_flags import EarlyExit, parse_flags
 
 
 def print_help_or_version(module: str, arguments: Sequence[str]) -> int | None:
@@ -21,7 +21,9 @@ def print_help_or_version(module: str, arguments: Sequence[str]) -> int | None:
         elif module == "doctor":
             parse_doctor_flags(arguments)
         else:
-            getattr(import_module(f"berth.cli.parsers.{module}"), f"{module}_parser")().parse_known_args(arguments)
+            getattr(import_module(f"berth.cli.flags.parsers.{module}"), f"{module}_parser")().parse_known_args(
+                arguments
+            )
     except EarlyExit as early:
         return early.report()
     return None

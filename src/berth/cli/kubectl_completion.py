@@ -6,7 +6,7 @@ They print one candidate per line, and then a directive for the shell.
 import asyncio
 import re
 import sys
-from argparse import ArgumentError, ArgumentParser, Namespace
+from argparse import ArgumentError, ArgumentParser
 from collections.abc import Sequence
 from typing import Final
 from urllib.parse import quote
@@ -14,12 +14,13 @@ from urllib.parse import quote
 import msgspec
 
 from berth.api.json_objects import JsonObject, items
-from berth.cli.api_session import namespace_of, open_session
+from berth.cli.flags.connection_flags import connection_of
+from berth.cli.flags.parsers.explain import OUTPUTS, explain_parser
+from berth.cli.flags.shared_flags import add_cluster_options
 from berth.cli.main import COMMANDS
-from berth.cli.parsers.explain import OUTPUTS, explain_parser
-from berth.cli.shared_flags import add_cluster_options
 from berth.kube.errors import KubeError
 from berth.simulated.worlds.snapshot import InputError
+from berth.tools.sources.connection import Connection
 
 _FILES = ":0"
 _ERROR = ":1"
@@ -58,13 +59,14 @@ def _candidates(before: Sequence[str], word: str) -> Sequence[str]:
     add_cluster_options(parser)
     parser.set_defaults(request_timeout=_TIMEOUT_S)
     args, _ = parser.parse_known_args(before[:-1] if flag else before)
+    connection = connection_of(args)
     if flag:
-        return asyncio.run(_names(args, "/api/v1/namespaces")) if flag in ("-n", "--namespace") else ()
-    namespace = quote(namespace_of(args), safe="")
-    return asyncio.run(_names(args, f"/api/v1/namespaces/{namespace}/pods?fieldSelector=status.phase%3DPending"))
+        return asyncio.run(_names(connection, "/api/v1/namespaces")) if flag in ("-n", "--namespace") else ()
+    namespace = quote(connection.namespace(), safe="")
+    return asyncio.run(_names(connection, f"/api/v1/namespaces/{namespace}/pods?fieldSelector=status.phase%3DPending"))
 
 
-async def _names(args: Namespace, path: str) -> list[str]:
-    async with open_session(args, is_attended=False) as session:
+async def _names(connection: Connection, path: str) -> list[str]:
+    async with connection.session(is_attended=False) as session:
         listed = msgspec.json.decode(await session.request("GET", path), type=JsonObject)
     return [each["metadata"]["name"] for each in items(listed, "items")]

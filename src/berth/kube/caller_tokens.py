@@ -9,7 +9,7 @@ account*, which has no permissions. The token's audiences name the leader's cert
 RBAC cannot restrict audiences, so an admission policy does. It rejects a request unless the audiences describe exactly
 the user who sends it. The leader then checks that user's permissions, as it does for a client certificate.
 
-`berth.cli.caller_account` and the chart define the account and the policy.
+`berth.tools.doctor.caller_account` and the chart define the account and the policy.
 """
 
 from collections.abc import Iterable

@@ -28,12 +28,12 @@ from berth.core.messages.core_events import Answered, CoreEvent, ScheduleOne, Ti
 from berth.core.messages.instructions import CallPlugin, CancelWrite, DeletePod, Instruction, Write
 from berth.core.messages.metrics_observer import Observer
 from berth.core.scheduler import Scheduler, request_rules
-from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.plugin_host import PluginHost
 from berth.simulated.worlds.core_link import SimulatedInformers
 from berth.testing.stepped_loop import SteppedLoop
 from berth.testing.world_api import AnyObject, ObjectKey, ObjectStore, WorldApi, key_of, manifest_of
 from berth.testing.world_config import world_config
+from berth.tools.configs.config_loading import registry_of
 from berth.v1 import Plugin
 
 _THREAD_POLL_S: Final = 0.001  # real time; a test waits about this long for each call in a thread

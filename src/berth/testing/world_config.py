@@ -14,7 +14,7 @@ from berth.core.config.options import RunOptions
 from berth.core.config.types import API_VERSION, KIND, MULTI_POINT
 from berth.core.extending.plugin_class import NO_LIMITS, PluginClass, describe
 from berth.core.registry import IN_TREE
-from berth.process.runtime.plugin_sources import find_plugins
+from berth.tools.configs.plugin_sources import find_plugins
 from berth.v1 import Plugin
 
 _PLACEMENT_GATES: Final = {"GenericWorkload": True, "GangScheduling": True, "TopologyAwareWorkloadScheduling": True}

@@ -9,8 +9,8 @@ from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace
 from testkit.simulations import printed
 
 from berth.api.json_objects import merge_patch
-from berth.cli.dump import dump
-from berth.cli.explain import explain
+from berth.cli.commands.dump import dump
+from berth.cli.commands.explain import explain
 from berth.testing import a_pod, a_world
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "numa"

@@ -12,7 +12,7 @@ from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace, t
 from testkit.worlds import ended, events
 
 from berth.api.json_objects import merge_patch
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 from berth.testing import a_node, a_pod, an_object
 from berth.v1 import Plugin, evict
 

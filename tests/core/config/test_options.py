@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from testkit.builders.config import default_gates, forced_gates, row_of
 
-from berth.cli.flags import parse_flags
+from berth.cli.flags.scheduler_flags import parse_flags
 from berth.core.config.field_errors import ConfigError
 from berth.core.config.options import CIPHER_SUITES, read_metric_labels, validate_options
 from berth.core.config.versions import DEFAULT

@@ -45,7 +45,7 @@ def test_a_misspelt_point_beside_a_right_one_gives_a_warning() -> None:
 
 @pytest.mark.slow
 def test_a_scheduler_without_users_plugins_does_not_import_them() -> None:
-    code = "import sys, berth.cli.run; assert 'berth.core.extending' not in sys.modules"
+    code = "import sys, berth.cli.commands.run; assert 'berth.core.extending' not in sys.modules"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 

@@ -12,9 +12,9 @@ from berth.core.cluster.kubelet_rejections import KubeletRejections
 from berth.core.scheduler import Scheduler
 from berth.core.scheduling.recording.journal import Journal
 from berth.core.scheduling.recording.lines import DecisionLine
-from berth.process.runtime.config_loading import registry_of
 from berth.simulated.worlds import pod_lifecycle
 from berth.testing import an_object
+from berth.tools.configs.config_loading import registry_of
 
 
 def gpu_node(name):

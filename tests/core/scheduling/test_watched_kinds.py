@@ -16,7 +16,7 @@ from berth.core.framework.interface import Lookups
 from berth.core.framework.protocol_check import implements
 from berth.core.queueing.queueing_hints import collect_hints
 from berth.core.registry import IN_TREE
-from berth.process.runtime.plugin_sources import find_plugins
+from berth.tools.configs.plugin_sources import find_plugins
 
 BACKOFF_S = 10
 MINIMUM = "scheduling.volcano.sh/group-min-member"

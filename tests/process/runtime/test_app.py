@@ -19,7 +19,7 @@ from testkit.builders.kube import a_list, until
 from testkit.fakes.http_api import Answer, FakeServer, keeper_for, status_answer
 from testkit.servers.controlplane import free_ports
 
-from berth.cli.flags import parse_flags
+from berth.cli.flags.scheduler_flags import parse_flags
 from berth.core.config.options import RunOptions
 from berth.kube import credentials
 from berth.kube.credentials import CredentialKeeper, CredentialSource

@@ -24,7 +24,7 @@ OPTIONAL = {
 START = """
 import sys
 
-import berth.cli.run
+import berth.cli.commands.run
 from berth.process.runtime.serving.serving_certificates import make_pair
 
 make_pair("127.0.0.1")

@@ -21,10 +21,10 @@ from berth.process.metrics.client_metrics import ClientMetrics
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.runtime import informers, reload
 from berth.process.runtime.asyncio_tasks import end
-from berth.process.runtime.config_files import ConfigFiles
-from berth.process.runtime.config_loading import load_config
 from berth.process.runtime.process import Process
 from berth.testing.builders import a_node, a_pod
+from berth.tools.configs.config_files import ConfigFiles
+from berth.tools.configs.config_loading import load_config
 
 SEATS = "/api/v1/seats"
 PLUGIN = """

@@ -6,7 +6,7 @@ from testkit.builders.kube import until
 from testkit.fakes.http_api import Answer, FakeServer
 from testkit.live.device_claims import a_pod_with
 
-from berth.cli.flags import parse_flags
+from berth.cli.flags.scheduler_flags import parse_flags
 from berth.process.runtime import app, unsupported_claims
 from berth.process.runtime.logs import LogControl
 from berth.simulated.sandbox.kubeconfig import write_kubeconfig

@@ -13,7 +13,7 @@ import pytest
 from testkit.builders.kube import a_list, until
 from testkit.fakes.http_api import Answer, FakeServer, status_answer
 
-from berth.cli.flags import parse_flags
+from berth.cli.flags.scheduler_flags import parse_flags
 from berth.kube.clock import Clock
 from berth.process.runtime import app, upgrades
 from berth.process.runtime.logs import LogControl

@@ -2,7 +2,7 @@
 
 import pytest
 
-from berth.tools.explain.last_attempt import advice_on
+from berth.tools.explain.messages.last_attempt import advice_on
 
 
 @pytest.mark.parametrize(

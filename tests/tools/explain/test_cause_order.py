@@ -7,9 +7,9 @@ from testkit.live.quotas import GPU, a_gpu_node
 from testkit.views import Views
 
 from berth.api.json_objects import merge_patch
-from berth.cli.cluster_copy_answers import CopyAnswers
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.testing import an_object
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.remedies.search import SearchOptions
 
 NODES = a_gpu_node("n1", 8), a_gpu_node("n2", 8)

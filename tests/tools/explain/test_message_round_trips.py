@@ -17,16 +17,16 @@ from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_prof
 from testkit.worlds import a_workload, world_of
 
 from berth.api.json_objects import merge_patch
-from berth.cli.cluster_copy_answers import CopyAnswers
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.testing import a_world, an_object
-from berth.tools.explain import last_attempt
-from berth.tools.explain.events import Events
-from berth.tools.explain.evicted import being_evicted
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import Viewer
-from berth.tools.explain.last_attempt import last_message
-from berth.tools.explain.reported_rejections import failed_binding, unbound_claim
+from berth.tools.explain.messages import last_attempt
+from berth.tools.explain.messages.events import Events
+from berth.tools.explain.messages.evicted import being_evicted
+from berth.tools.explain.messages.last_attempt import last_message
+from berth.tools.explain.nodes.reported_rejections import failed_binding, unbound_claim
 from berth.tools.explain.standard_terms import in_standard_terms
 from berth.tools.remedies.search import SearchOptions
 from berth.tools.shadow.messages import node_counts

@@ -9,7 +9,7 @@ from testkit.live.quotas import GPU, a_gpu_node
 from testkit.worlds import a_workload, ended
 
 from berth.api.json_objects import merge_patch, replaced, without
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 from berth.testing import an_object
 
 EXAMPLES = Path(__file__).parents[3] / "examples"

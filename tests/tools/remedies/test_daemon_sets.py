@@ -9,7 +9,7 @@ from testkit.worlds import a_workload, ended
 
 from berth.api.json_objects import replaced
 from berth.api.node import Taint
-from berth.cli.explain import explain
+from berth.cli.commands.explain import explain
 from berth.testing import a_node, a_pod
 from berth.testing.world_api import manifest_of
 

@@ -300,7 +300,7 @@ def test_only_a_terminal_shows_progress(monkeypatch, capsys):
     text = printed("", *QUEUE)
     assert capsys.readouterr().err == ""
     monkeypatch.setattr("sys.stderr.isatty", lambda: True)
-    monkeypatch.setattr("berth.cli.status_line._QUIET_S", 0)
-    monkeypatch.setattr("berth.cli.status_line.Console", partial(Console, force_terminal=True, _environ={}))
+    monkeypatch.setattr("berth.cli.terminal.status_line._QUIET_S", 0)
+    monkeypatch.setattr("berth.cli.terminal.status_line.Console", partial(Console, force_terminal=True, _environ={}))
     assert printed("", *QUEUE) == text
     assert re.search(r"default: 4h simulated, 0 waiting \(\d+ s, 100 %\)", capsys.readouterr().err)

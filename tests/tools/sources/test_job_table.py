@@ -9,7 +9,7 @@ from testkit.live.quotas import a_gpu_node, quota_profile
 from testkit.simulations import printed, simulated
 
 from berth.api.quantity import parse_quantity
-from berth.cli.dump import dump
+from berth.cli.commands.dump import dump
 from berth.simulated.worlds.snapshot import InputError
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
 from berth.testing import an_object

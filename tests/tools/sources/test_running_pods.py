@@ -13,11 +13,11 @@ from testkit.live.manifests import a_node
 from testkit.worlds import a_budget, a_workload, ended
 
 from berth.api.json_objects import merge_patch, replaced, without
-from berth.cli.cluster_copy_answers import CopyAnswers
 from berth.cli.main import main
 from berth.simulated.worlds.running_pods import split
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot, with_all_manifests
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.records.input_budget import InputBudget
 from berth.tools.remedies.search import SearchOptions
 from berth.tools.sources.files import joined, read_files, read_source

@@ -5,7 +5,7 @@ import json
 from testkit.builders.network import a_hyper_node, gpu_node, network_profile
 from testkit.drivers.group_simulation import GroupSimulation
 
-from berth.tools.explain.network_facts import rack_level
+from berth.tools.explain.batch.network_facts import rack_level
 from berth.tools.ui.node_rows import NodeRows
 
 

@@ -18,7 +18,7 @@ from testkit.views import dump_of
 from testkit.worlds import SIX_NODES, a_workload
 
 from berth.api.json_objects import merge_patch
-from berth.cli.simulate import simulate
+from berth.cli.commands.simulate import simulate
 from berth.testing import a_node, a_pod, a_pod_group
 from berth.testing.world_api import AnyObject, manifest_of
 

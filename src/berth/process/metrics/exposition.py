@@ -16,7 +16,7 @@ from prometheus_client.exposition import generate_latest
 from prometheus_client.metrics_core import Metric
 
 from berth.process.metrics.instruments import MetricRegistry
-from berth.process.metrics.plugin_metrics import PLUGIN_METRICS
+from berth.tools.configs.plugin_metrics import PLUGIN_METRICS
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores"
 _GZIP_LEVEL: Final = 5  # higher levels take longer and hardly shrink the page

@@ -44,9 +44,6 @@ from berth.process.metrics.process_metrics import ProcessUsage, register_start
 from berth.process.runtime.asyncio_tasks import end, run_together, unless
 from berth.process.runtime.batching_loop import batching, pause_for_s
 from berth.process.runtime.clock_steps import StepHistory
-from berth.process.runtime.config_files import ConfigFiles
-from berth.process.runtime.config_loading import check_buildable, check_extenders, load_config
-from berth.process.runtime.config_warnings import config_warnings
 from berth.process.runtime.garbage_collection import collect_all
 from berth.process.runtime.logs import LogControl, RepeatedWarnings
 from berth.process.runtime.process import Process
@@ -56,6 +53,9 @@ from berth.process.runtime.serving.messages import PageHandler, Request, Respons
 from berth.process.runtime.serving.pages import PageSources, ProcessStatus, health_pages, scheduler_pages
 from berth.process.runtime.start_errors import ServingError, StartError
 from berth.process.runtime.upgrades import NextStart, UpgradeWatch
+from berth.tools.configs.config_files import ConfigFiles
+from berth.tools.configs.config_loading import check_buildable, check_extenders, load_config
+from berth.tools.configs.config_warnings import config_warnings
 
 _LOG = logging.getLogger(__name__)
 

@@ -30,8 +30,6 @@ from berth.process.metrics.scheduler_metrics import SchedulerMetrics
 from berth.process.runtime.api_writes import ApiWrites
 from berth.process.runtime.asyncio_tasks import end
 from berth.process.runtime.clock_steps import SteadyClock
-from berth.process.runtime.config_files import ConfigFiles
-from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.failing_watches import report_failing_watches
 from berth.process.runtime.ignored_objects import LeftOut
 from berth.process.runtime.informers import Informers
@@ -43,6 +41,8 @@ from berth.process.runtime.reload import Reloader
 from berth.process.runtime.scheduler_loop import SchedulerLoop
 from berth.process.runtime.unsupported_claims import report_unread_claims
 from berth.process.runtime.usage_history_store import UsageHistoryStore
+from berth.tools.configs.config_files import ConfigFiles
+from berth.tools.configs.config_loading import registry_of
 
 if TYPE_CHECKING:
     from berth.process.runtime.recent_decisions import RecentDecisions

@@ -27,13 +27,13 @@ from berth.core.messages.core_events import ConfigProposed, ConfigWithdrawn, Rec
 from berth.core.scheduler import Scheduler
 from berth.kube.clock import Clock
 from berth.process.metrics.config_metrics import ConfigMetrics
-from berth.process.runtime.config_files import ConfigFiles
-from berth.process.runtime.config_loading import check_extenders, load_config, registry_of
-from berth.process.runtime.config_warnings import config_warnings
 from berth.process.runtime.garbage_collection import collect_if_cheap
 from berth.process.runtime.informers import Informers, NotListedError
 from berth.process.runtime.leadership import Leadership
 from berth.process.runtime.scheduler_loop import BURST_S, SchedulerLoop
+from berth.tools.configs.config_files import ConfigFiles
+from berth.tools.configs.config_loading import check_extenders, load_config, registry_of
+from berth.tools.configs.config_warnings import config_warnings
 
 _LOG = logging.getLogger(__name__)
 

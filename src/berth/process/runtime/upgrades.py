@@ -28,10 +28,10 @@ from berth.kube.discovery import ServerVersion, server_version
 from berth.kube.errors import KubeError
 from berth.kube.session import Api
 from berth.process.runtime.clock_steps import StepHistory
-from berth.process.runtime.config_files import ConfigFiles
-from berth.process.runtime.config_loading import check_buildable, check_extenders, load_config
 from berth.process.runtime.process import Process
 from berth.process.runtime.reload import as_config_error, in_thread
+from berth.tools.configs.config_files import ConfigFiles
+from berth.tools.configs.config_loading import check_buildable, check_extenders, load_config
 
 _LOG = logging.getLogger(__name__)
 

@@ -10,13 +10,12 @@ simulation). Only the leader knows the real scheduling queue and reservations. T
 Read the modules in this order:
 
 1. `document` defines the result, `Explanation`, and `explanation.explain` builds it.
-2. `main_rejection` finds the nodes that come closest to fitting the pod. `filter_rejections` and `free_resources`
-   describe each rejection as an `Obstacle`: a cause with advice.
-3. `leader_causes`, `quota_facts`, `outranking_pods` and `spec_mistakes` find further causes, and `cause_order`
-   ranks them.
+2. `nodes` finds the nodes that come closest to fitting the pod, and describes each rejection as an `Obstacle`: a cause
+   with advice. It builds on `facts`.
+3. `batch` finds the causes of gangs and quotas, and `cause_order` ranks all causes.
 4. `cause_sentences` turns the main cause, a `Finding`, into sentences.
-5. `component_messages` adds what kubelets, provisioners, autoscalers and Kueue report.
-6. `overview`, `jobs` and `queues` build the documents that cover many pods.
+5. `messages` adds what kubelets, provisioners, autoscalers and Kueue report.
+6. `overview` covers many pods, and `workloads` those that do not exist.
 
 A step passes facts to the next one in fields, such as those of `Obstacle`, and asks for another wording with a
 parameter, such as `formatting.NodeWords`. `released_phrases` reads the facts that an `Explanation` has only as text.

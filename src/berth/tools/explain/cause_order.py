@@ -18,7 +18,7 @@ from berth.core.cluster.reservations.message_formatting import time_text
 from berth.tools.explain.cause_kinds import may_pass
 from berth.tools.explain.cause_sentences import with_finding
 from berth.tools.explain.document import Explanation, Finding
-from berth.tools.explain.filter_rejections import Obstacle
+from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.standard_terms import in_standard_terms
 
 

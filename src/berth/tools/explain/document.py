@@ -4,6 +4,7 @@ Pods are named ``namespace/name``. Amounts are milli-cores for CPU and whole uni
 come from the cluster, so each view must escape them. If a field is removed or changes its meaning, raise `VERSION`.
 """
 
+from collections.abc import Callable
 from typing import Final
 
 import msgspec
@@ -329,3 +330,7 @@ class Overview(Part, frozen=True):
     missing: tuple[MissingPods, ...] = ()
     summary: str = ""
     restarting: tuple[RestartingJob, ...] = ()
+
+
+type ShowCause = Callable[[Explanation | Overview], None]
+"""Shows an answer to the user before its search for remedies begins."""

@@ -15,10 +15,10 @@ from berth.core.cluster.stores.kinds import PERSISTENT_VOLUME, STORAGE_CLASS
 from berth.core.plugins.inter_pod_affinity.plugin import REASON_AFFINITY
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.node_resources.shortages import INSUFFICIENT, TOO_MANY_PODS
-from berth.tools.explain.claim_facts import ON_NO_CLASS
-from berth.tools.explain.daemon_causes import service_of
-from berth.tools.explain.device_shortage import WAIT_FOR_JOBS, allocatable_and_free, used_by_jobs
+from berth.tools.explain.batch.device_shortage import WAIT_FOR_JOBS, allocatable_and_free, used_by_jobs
 from berth.tools.explain.document import Explanation, UsualFix
+from berth.tools.explain.facts.claim_facts import ON_NO_CLASS
+from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.explain.formatting import (
     ON_HOST_NETWORK,
     SEES_ALL,
@@ -28,9 +28,9 @@ from berth.tools.explain.formatting import (
     resource_text,
     workload_of,
 )
-from berth.tools.explain.free_resources import FIT, absent_text, setup_advice
+from berth.tools.explain.nodes.daemon_causes import service_of
+from berth.tools.explain.nodes.free_resources import FIT, absent_text, setup_advice
 from berth.tools.explain.released_phrases import blames_other_anti_affinity
-from berth.tools.explain.taints import CONTROL_PLANE_TAINTS
 
 _APART: Final = {"NodePorts", "InterPodAffinity"}  # these keep replicas off each other's nodes
 _DOWN: Final = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")

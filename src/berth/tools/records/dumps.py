@@ -11,7 +11,7 @@ from berth.api.pod import PodSpec, Volume
 from berth.api.requests import exact_quantity
 from berth.simulated.worlds.simulated_api_server import naming
 from berth.simulated.worlds.snapshot import METRICS_HEAD
-from berth.tools.explain.measured_usage import containers_in
+from berth.tools.explain.facts.measured_usage import containers_in
 from berth.tools.records.encoding import LineEncoder
 from berth.tools.records.lines import Line, ManifestLine
 

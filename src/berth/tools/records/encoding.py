@@ -26,7 +26,7 @@ from berth.core.cluster.jobs.group_specs import ELASTIC_ANNOTATION
 from berth.core.cluster.reservations.wait_cause_messages import cause_in
 from berth.core.framework.preemption.victim_wait import victim_wait_in
 from berth.core.scheduling.exports_for_tools import POLICY_ANNOTATION
-from berth.tools.explain.scheduler_name_policy import CLAIM_PODS_ANNOTATION, SENT_TO_ANNOTATION
+from berth.tools.explain.facts.scheduler_name_policy import CLAIM_PODS_ANNOTATION, SENT_TO_ANNOTATION
 from berth.tools.records import lines
 from berth.tools.records.lines import KINDS, AssumedLine, Line, ObjectLine
 

@@ -15,7 +15,7 @@ from berth.core.cluster.jobs.group_specs import Form
 from berth.core.cluster.reservations.wait_cause_messages import OF_ANOTHER_NAMESPACE, OVERSIZED, cause_in
 from berth.core.cluster.stores.quota_kinds import VOLCANO_QUEUE
 from berth.core.framework.preemption.victim_wait import victim_wait_in
-from berth.tools.explain.scheduler_name_policy import CLAIM_PODS_ANNOTATION, SENT_TO_ANNOTATION
+from berth.tools.explain.facts.scheduler_name_policy import CLAIM_PODS_ANNOTATION, SENT_TO_ANNOTATION
 from berth.tools.records import public_terms
 from berth.tools.records.pseudonyms import Pseudonyms
 from berth.tools.records.public_terms import word_set

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from berth.api.pod import Pod
 from berth.simulated.worlds.core_link import decoded
-from berth.tools.explain.events import Events
+from berth.tools.explain.messages.events import Events
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.commands import wait_command
 from berth.tools.remedies.disruption_prices import Prices

@@ -23,7 +23,7 @@ from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.interface import Scope
 from berth.core.plugins.node_resources.shortages import checked_requests
 from berth.core.scheduling.dry_run_verdicts import NOT_ASKED, Verdicts
-from berth.tools.explain.network_facts import topology_scores
+from berth.tools.explain.batch.network_facts import topology_scores
 
 _NODES_PER_KIND: Final = 8  # nodes with equal filter results still have different pods to resize or to evict
 _MOST_NODES: Final = 48  # taken round-robin from the groups of similar nodes; each adds candidates to simulate

@@ -11,9 +11,9 @@ from berth.core.framework.preemption.eligibility import NEVER
 from berth.simulated.controllers.state import full_kind
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.cause_sentences import with_remedy
-from berth.tools.explain.daemon_causes import service_of
 from berth.tools.explain.document import Explanation, UsualFix
 from berth.tools.explain.formatting import ON_HOST_NETWORK
+from berth.tools.explain.nodes.daemon_causes import service_of
 from berth.tools.explain.released_phrases import blames_old_pods
 from berth.tools.explain.unverified_advice import full_nodes, pods_on
 from berth.tools.remedies.templates import controllers_above

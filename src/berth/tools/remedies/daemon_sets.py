@@ -22,9 +22,9 @@ from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
-from berth.tools.explain.daemon_causes import own_node, service_of
 from berth.tools.explain.formatting import HOSTNAME, listed, natural
 from berth.tools.explain.kinds import RemedyKind
+from berth.tools.explain.nodes.daemon_causes import own_node, service_of
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.changes import OPERATOR, YOU, is_system_critical, unit_of, units_in
 from berth.tools.remedies.disruption_prices import Prices, price_of

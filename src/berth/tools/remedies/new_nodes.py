@@ -21,8 +21,8 @@ from berth.core.cluster.table.volumes import claims_of
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.cluster.topology.tree import NetworkTree
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.batch.network_facts import HardLimits, hard_limits
 from berth.tools.explain.formatting import domain_noun, listed, names_one_node, resource_text
-from berth.tools.explain.network_facts import HardLimits, hard_limits
 from berth.tools.remedies.changes import OPERATOR, Candidate, Change, unit_of, units_in
 from berth.tools.remedies.closest_nodes import Rejection
 from berth.tools.remedies.edits import amount_in, exact_text, exact_text_like, with_allocatable

@@ -11,9 +11,9 @@ from berth.api.json_objects import JsonObject
 from berth.api.selectors import DOES_NOT_EXIST, EXISTS, IN, NOT_IN
 from berth.api.temporary_taints import REBOOT_KEY
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.explain.formatting import taint_text
 from berth.tools.explain.kinds import RemedyKind
-from berth.tools.explain.taints import CONTROL_PLANE_TAINTS
 from berth.tools.remedies.changes import OPERATOR, Candidate, Change, added_nodes
 from berth.tools.remedies.closest_nodes import Rejection
 from berth.tools.remedies.edits import Edit, with_cordon, with_label, without_taint

@@ -7,7 +7,7 @@ from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.node import Taint
 from berth.api.temporary_taints import REBOOT_KEY, is_temporary_taint
 from berth.api.tolerations import DO_NOT_SCHEDULE
-from berth.tools.explain.taints import CONTROL_PLANE_TAINTS
+from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.remedies.closest_nodes import Rejection
 from berth.tools.remedies.edits import amount_in
 

@@ -14,7 +14,7 @@ from berth.api.selectors import IN
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.pod_topology_spread.constraints import HARD
-from berth.tools.explain.daemon_causes import service_of
+from berth.tools.explain.facts.scheduler_name_policy import reachable_profiles
 from berth.tools.explain.formatting import (
     HOSTNAME,
     ON_HOST_NETWORK,
@@ -27,10 +27,10 @@ from berth.tools.explain.formatting import (
     taint_text,
     workload_of,
 )
-from berth.tools.explain.kueue_rejections import has_kueue_gate
+from berth.tools.explain.messages.kueue_rejections import has_kueue_gate
+from berth.tools.explain.nodes.daemon_causes import service_of
+from berth.tools.explain.nodes.spread_wait import soft_spread_name
 from berth.tools.explain.remedy import Remedy
-from berth.tools.explain.scheduler_name_policy import reachable_profiles
-from berth.tools.explain.spread_wait import soft_spread_name
 from berth.tools.remedies.changes import (
     YOU,
     Candidate,

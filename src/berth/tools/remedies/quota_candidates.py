@@ -20,9 +20,9 @@ from berth.core.batch.quotas.limits import quota_rejection_of
 from berth.core.batch.quotas.quotas import Quotas, TenantQueue, Unit
 from berth.core.dry_runs import DryRunScheduler
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.batch.queues import object_title
+from berth.tools.explain.batch.quota_facts import waiting_unit
 from berth.tools.explain.formatting import resource_text
-from berth.tools.explain.queues import object_title
-from berth.tools.explain.quota_facts import waiting_unit
 from berth.tools.remedies.changes import OPERATOR, Candidate, Change, unit_of, units_in
 from berth.tools.remedies.edits import exact_text
 from berth.tools.remedies.pod_candidates import request_candidate

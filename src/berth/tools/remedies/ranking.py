@@ -17,9 +17,9 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.cause_kinds import is_too_full
 from berth.tools.explain.cause_sentences import shrinks_oversized_pod
 from berth.tools.explain.document import Explanation
+from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.explain.kinds import RemedyKind
 from berth.tools.explain.remedy import HARMLESS, Remedy
-from berth.tools.explain.taints import CONTROL_PLANE_TAINTS
 from berth.tools.remedies.disruption_prices import DEFAULT_PRICES, Prices
 from berth.tools.remedies.edits import amount_in
 from berth.tools.remedies.node_roles import ARCHITECTURE

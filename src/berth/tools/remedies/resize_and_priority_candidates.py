@@ -15,8 +15,8 @@ from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.preemption.eligibility import NEVER
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.facts.measured_usage import MeasuredUsage
 from berth.tools.explain.formatting import resource_text, workload_of
-from berth.tools.explain.measured_usage import MeasuredUsage
 from berth.tools.remedies.changes import (
     YOU,
     Candidate,

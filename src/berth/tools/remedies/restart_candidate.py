@@ -14,8 +14,8 @@ from berth.core.cluster.jobs.group import is_of_job
 from berth.core.dry_runs import DryRunScheduler
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.batch.network_facts import hard_limits
 from berth.tools.explain.formatting import counted, domain_noun, listed, natural
-from berth.tools.explain.network_facts import hard_limits
 from berth.tools.remedies.changes import YOU, Candidate, Change
 from berth.tools.remedies.verification import may_be_evicted
 from berth.tools.remedies.workload import Workload

@@ -33,10 +33,10 @@ from berth.api.pod import Pod
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
-from berth.tools.explain.events import Events
+from berth.tools.explain.facts.measured_usage import MEASURED, MeasuredUsage
 from berth.tools.explain.formatting import listed
-from berth.tools.explain.last_attempt import last_message
-from berth.tools.explain.measured_usage import MEASURED, MeasuredUsage
+from berth.tools.explain.messages.events import Events
+from berth.tools.explain.messages.last_attempt import last_message
 from berth.tools.explain.remedy import SEARCH_TIME_S, Remedy
 from berth.tools.remedies.autoscaler_node_candidate import waits_for_node
 from berth.tools.remedies.changes import Candidate, Change, added_nodes, deleted_pods

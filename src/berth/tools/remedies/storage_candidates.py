@@ -9,7 +9,7 @@ from berth.api.quantity import value
 from berth.api.selectors import IN
 from berth.core.cluster.table.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.claim_facts import NO_PROVISIONER
+from berth.tools.explain.facts.claim_facts import NO_PROVISIONER
 from berth.tools.explain.formatting import counted, listed, names_one_node, plural
 from berth.tools.explain.kinds import RemedyKind
 from berth.tools.remedies.changes import OPERATOR, YOU, Candidate, Change, pod_candidate

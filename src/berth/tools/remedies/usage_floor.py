@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.api.requests import MEMORY
-from berth.tools.explain.measured_usage import MeasuredUsage, use_text
+from berth.tools.explain.facts.measured_usage import MeasuredUsage, use_text
 from berth.tools.remedies.changes import Candidate, Change, units_in
 from berth.tools.remedies.edits import amount_in
 from berth.tools.remedies.pod_candidates import lowers_memory_limit

@@ -11,8 +11,8 @@ from berth.core.cluster.topology.tree import Level
 from berth.core.dry_runs import DryRunScheduler
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.batch.network_facts import hard_limits
 from berth.tools.explain.formatting import domain_noun
-from berth.tools.explain.network_facts import hard_limits
 from berth.tools.remedies.changes import YOU, Candidate, Change
 
 

@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from berth.api.json_objects import parse_time
-from berth.tools.explain.brief_causes import FITS
-from berth.tools.explain.creation_warnings import warning_text
+from berth.tools.explain.batch.brief_causes import FITS
+from berth.tools.explain.batch.jobs import JobEntry, Jobs, JobWithoutPods
 from berth.tools.explain.formatting import counted, duration_text, resource_text
-from berth.tools.explain.jobs import JobEntry, Jobs, JobWithoutPods
-from berth.tools.explain.restarting_jobs import logs_command, most_restarted
 from berth.tools.explain.standard_terms import in_standard_terms
+from berth.tools.explain.workloads.creation_warnings import warning_text
+from berth.tools.explain.workloads.restarting_jobs import logs_command, most_restarted
 from berth.tools.reports.terminal import safe, table
 
 _BORROWS: Final = "A job that borrows runs on resources beyond its queue's guarantee."

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from berth.api.requests import quantity_text
+from berth.tools.explain.batch.queues import QueueResource, Queues, TeamQueue
 from berth.tools.explain.formatting import resource_text, unit_text
-from berth.tools.explain.queues import QueueResource, Queues, TeamQueue
 from berth.tools.reports.terminal import safe, table
 
 _AMOUNTS: Final = ("resource", "guaranteed", "used", "borrowed", "limit")

@@ -17,8 +17,8 @@ from berth.core.dry_runs import CycleError, Found, PodEvaluation
 from berth.core.registry import IN_TREE
 from berth.core.scheduler import Scheduler
 from berth.core.scheduling.exports_for_tools import request_rules
+from berth.tools.explain.facts.provider_schedulers import WITH_DEFAULT_FILTERS
 from berth.tools.explain.formatting import quoted
-from berth.tools.explain.provider_schedulers import WITH_DEFAULT_FILTERS
 from berth.tools.shadow.batching import Batching
 from berth.tools.shadow.caches import CacheWriter
 from berth.tools.shadow.changes import Change

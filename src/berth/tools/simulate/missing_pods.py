@@ -11,9 +11,9 @@ from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import title_of
 from berth.simulated.worlds.workloads import has_template
-from berth.tools.explain.events import Events
 from berth.tools.explain.formatting import counted, listed, quoted
-from berth.tools.explain.missing_pods import refusal_of, true_condition
+from berth.tools.explain.messages.events import Events
+from berth.tools.explain.workloads.missing_pods import refusal_of, true_condition
 from berth.tools.simulate.owners import Owners
 
 _KINDS: Final = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet", "Job")

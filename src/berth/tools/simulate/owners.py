@@ -7,8 +7,8 @@ from berth.api.pod import Pod
 from berth.simulated.controllers.pods import belongs_to_node
 from berth.simulated.controllers.state import Id, controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.job_names import Owner
-from berth.tools.explain.jobs import direct_owner
+from berth.tools.explain.batch.jobs import direct_owner
+from berth.tools.explain.facts.job_names import Owner
 
 
 class Owners:

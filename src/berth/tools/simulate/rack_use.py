@@ -18,7 +18,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.ranks import has_devices
 from berth.core.cluster.topology.tree import by_domain, rows_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.network_facts import hard_limits, rack_level, slots_for
+from berth.tools.explain.batch.network_facts import hard_limits, rack_level, slots_for
 from berth.tools.simulate.owners import Owners
 from berth.tools.simulate.results import GangRacks
 

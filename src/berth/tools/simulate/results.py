@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from berth.tools.explain.queues import TeamQueue
+from berth.tools.explain.batch.queues import TeamQueue
 
 DIGITS: Final = 3  # decimal places of reported times and device fractions
 

@@ -16,11 +16,8 @@ from berth.api.requests import is_extended
 from berth.api.workloads import Job
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.brief_causes import BriefCauses
-from berth.tools.explain.events import Events
-from berth.tools.explain.formatting import listed
-from berth.tools.explain.job_names import JobNames
-from berth.tools.explain.jobs import (
+from berth.tools.explain.batch.brief_causes import BriefCauses
+from berth.tools.explain.batch.jobs import (
     JobEntry,
     Jobs,
     is_suspended,
@@ -28,7 +25,10 @@ from berth.tools.explain.jobs import (
     suspended_entry,
     with_suspended,
 )
-from berth.tools.explain.restarting_jobs import RestartingJobs
+from berth.tools.explain.facts.job_names import JobNames
+from berth.tools.explain.formatting import listed
+from berth.tools.explain.messages.events import Events
+from berth.tools.explain.workloads.restarting_jobs import RestartingJobs
 from berth.tools.simulate.owners import Owners
 
 # The order in a queue depends on these kinds, in all namespaces: they give gangs, submission times and priorities.

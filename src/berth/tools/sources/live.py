@@ -27,7 +27,7 @@ from berth.simulated.worlds.running_pods import RunningPod, SourceItem, split
 from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import InputError, KueueLists, Snapshot
-from berth.tools.explain.missing_pods import lacks_pods_silently
+from berth.tools.explain.workloads.missing_pods import lacks_pods_silently
 from berth.tools.sources import legacy_dra_versions
 from berth.tools.sources.operator_kinds import job_reference
 from berth.tools.sources.owner_reader import OWNERS_TIMEOUT_S, OwnerReader

@@ -17,7 +17,7 @@ from berth.kube.errors import ForbiddenError, KubeError
 from berth.kube.session import Api
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import Snapshot
-from berth.tools.explain.owner_tree import key_of
+from berth.tools.explain.workloads.owner_tree import key_of
 from berth.tools.sources.operator_kinds import job_reference
 from berth.tools.sources.owner_reader import OWNERS_TIMEOUT_S, OwnerReader
 from berth.tools.sources.responses import decoded_response

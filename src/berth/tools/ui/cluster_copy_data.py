@@ -7,10 +7,10 @@ from heapq import nlargest
 from berth.core.gpu_count import GpuCount, count_gpus
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import LAST_DECISIONS, PastDecision
+from berth.tools.explain.batch.network_facts import rack_level
+from berth.tools.explain.batch.queues import describe_queues
 from berth.tools.explain.document import Overview
-from berth.tools.explain.job_names import JobNames
-from berth.tools.explain.network_facts import rack_level
-from berth.tools.explain.queues import describe_queues
+from berth.tools.explain.facts.job_names import JobNames
 from berth.tools.simulate.fragmentation import pods_on
 from berth.tools.simulate.owners import Owners
 from berth.tools.simulate.world_jobs import jobs_in_copy

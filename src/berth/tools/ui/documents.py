@@ -11,10 +11,10 @@ from berth.api.quantity import QuantityError
 from berth.core.cluster.cluster_view import ClusterView
 from berth.core.gpu_count import GpuCount
 from berth.simulated.worlds.snapshot import PastDecision
+from berth.tools.explain.batch.jobs import Jobs
+from berth.tools.explain.batch.queues import Queues
 from berth.tools.explain.document import TRIED_ALONE, Explanation, MissingPods
 from berth.tools.explain.formatting import workload_of
-from berth.tools.explain.jobs import Jobs
-from berth.tools.explain.queues import Queues
 from berth.tools.reports.explanation_text import labelled_facts
 from berth.tools.simulate.results import Moment, NodeUse, PodUse
 

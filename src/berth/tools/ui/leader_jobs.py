@@ -12,9 +12,8 @@ from berth.api.workloads import Job
 from berth.core.cluster.jobs.group_kinds import JOB, owner_of
 from berth.core.cluster.stores.objects import Objects
 from berth.core.dry_runs import DryRunScheduler
-from berth.tools.explain.brief_causes import BriefCauses
-from berth.tools.explain.job_names import JobNames, Owner
-from berth.tools.explain.jobs import (
+from berth.tools.explain.batch.brief_causes import BriefCauses
+from berth.tools.explain.batch.jobs import (
     JOBS_VERSION,
     Jobs,
     direct_owner,
@@ -23,6 +22,7 @@ from berth.tools.explain.jobs import (
     suspended_entry,
     with_suspended,
 )
+from berth.tools.explain.facts.job_names import JobNames, Owner
 
 _MAX_LISTED: Final = 2000  # pods, or suspended Jobs; scheduling pauses while the list is built
 _TOO_MANY: Final = f'This page lists no jobs in a cluster of over {_MAX_LISTED} pods. Run "berth jobs -A".'

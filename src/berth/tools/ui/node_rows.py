@@ -15,8 +15,8 @@ from berth.core.cluster.reservations.virtual_pods import is_starvation_reservati
 from berth.core.cluster.table.changelog import Mark
 from berth.core.cluster.table.nodes import NodeTable
 from berth.core.cluster.topology.tree import Level
+from berth.tools.explain.batch.jobs import direct_owner
 from berth.tools.explain.formatting import taint_text
-from berth.tools.explain.jobs import direct_owner
 from berth.tools.simulate.fragmentation import node_use, pods_on
 from berth.tools.simulate.results import PodUse
 from berth.tools.ui.documents import MOST_BARS, PageNode, SetAside, workload_key

@@ -8,14 +8,14 @@ from berth.api.pod import Pod
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.must_wait import Progress, Unfinished
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.brief_causes import BriefCauses
+from berth.tools.explain.batch.brief_causes import BriefCauses
+from berth.tools.explain.batch.jobs import Jobs
 from berth.tools.explain.cause_sentences import first_sentence
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import its_group, natural, resource_text, sentence
-from berth.tools.explain.jobs import Jobs
 from berth.tools.explain.kinds import CauseKind
-from berth.tools.explain.last_attempt import gist, last_message
+from berth.tools.explain.messages.last_attempt import gist, last_message
 from berth.tools.explain.overview import explanation_inputs
 from berth.tools.explain.standard_terms import in_standard_terms
 from berth.tools.ui.documents import WaitingCause, WaitingWorkload, workload_key

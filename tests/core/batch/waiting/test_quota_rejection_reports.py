@@ -5,7 +5,7 @@ from testkit.gpu_teams import job, played, queue
 from testkit.live.quotas import a_gpu_node
 
 from berth.api.json_objects import merge_patch
-from berth.tools.explain.last_attempt import last_message
+from berth.tools.explain.messages.last_attempt import last_message
 
 
 def single(team, name, gpus):

@@ -16,7 +16,7 @@ from berth.core.framework.preemption.victim_wait import victim_wait_clause, vict
 from berth.testing.builders import a_node, a_pod
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import Viewer
-from berth.tools.explain.last_attempt import advice_on, advice_on_gang, last_message
+from berth.tools.explain.messages.last_attempt import advice_on, advice_on_gang, last_message
 
 DAY_S = 86_400
 TEAMS = queue("a", deserved=8), queue("secret", deserved=0)

@@ -11,7 +11,7 @@ from testkit.live.quotas import GPU, a_quota, a_team_pod
 from berth.core.queueing.batch_retries.requeue_on_release import RequeueOnRelease
 from berth.core.queueing.batch_retries.sweep import Sweep
 from berth.core.scheduling.groups.requeue_precheck import ResourceShortage
-from berth.tools.explain.pod_facts import queue_place
+from berth.tools.explain.facts.pod_facts import queue_place
 
 INTERVAL_S = 335  # five minutes, and the wait for the next flush
 JOBS = {"pod": [a_team_pod("a", "waits")], "gang": gang("a", "waits", 2)}

@@ -6,7 +6,7 @@ from testkit.gpu_teams import CONFIG
 
 from berth.core.config.types import API_VERSION, KIND
 from berth.testing import a_node, a_pod, a_world, an_object
-from berth.tools.explain.last_attempt import advice_on_gang
+from berth.tools.explain.messages.last_attempt import advice_on_gang
 from berth.v1 import Plugin, not_before
 
 REASON = "power is cheaper later"

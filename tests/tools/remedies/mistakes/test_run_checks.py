@@ -8,7 +8,7 @@ from testkit.live.volume_claims import a_claim, a_class
 from testkit.worlds import a_budget, a_workload, ended, world_of
 
 from berth.api.json_objects import merge_patch, replaced
-from berth.cli.cluster_copy_answers import CopyAnswers
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.remedies.search import SearchOptions
 
 GPU = "nvidia.com/gpu"

@@ -6,11 +6,11 @@ from testkit.live.volume_claims import a_claim, a_class
 from testkit.worlds import a_workload, world_of
 
 from berth.api.json_objects import merge_patch
-from berth.cli.cluster_copy_answers import CopyAnswers
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import Snapshot
-from berth.tools.explain.events import Events
-from berth.tools.explain.missing_pods import refusal_of
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
+from berth.tools.explain.messages.events import Events
+from berth.tools.explain.workloads.missing_pods import refusal_of
 from berth.tools.remedies.search import SearchOptions
 
 HOST = "kubernetes.io/hostname"

@@ -24,7 +24,7 @@ from berth.kube.errors import CredentialsError
 from berth.kube.proxy import usable_proxy
 from berth.kube.transport import JSON
 from berth.process.runtime.extenders.extender_json import ReplyError, decode_reply, encode_call
-from berth.process.runtime.extenders.extender_tls import tls_context
+from berth.tools.configs.extender_tls import tls_context
 
 MAX_EXTRA_BYTES: Final = 16 << 20  # a reply may be this much larger than four times its request
 _MAX_BINDINGS: Final = 128  # each takes a connection

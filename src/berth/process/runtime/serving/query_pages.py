@@ -27,10 +27,10 @@ from berth.process.runtime.serving.messages import JSON, Request, Response
 from berth.process.runtime.serving.server import NO_SNIFFING, status_response, too_many_requests
 from berth.process.runtime.serving.time_budget import OverBudgetError, TimeBudget
 from berth.process.runtime.unsupported_claims import UNREAD_CLAIMS, waits_for_unread_claims
+from berth.tools.explain.batch.queues import describe_queues, queue_order_in_leader
 from berth.tools.explain.document import Because, Explanation
 from berth.tools.explain.explanation import explain, explain_untried
 from berth.tools.explain.formatting import SEES_ALL, Viewer, sentence
-from berth.tools.explain.queues import describe_queues, queue_order_in_leader
 from berth.tools.records.capture import capture, header_of
 from berth.tools.records.encoding import LineEncoder
 from berth.tools.records.recording_files import compress

@@ -18,9 +18,9 @@ from berth.process.runtime.recent_decisions import RecentDecisions
 from berth.process.runtime.serving.messages import JSON, Request, Response
 from berth.process.runtime.serving.server import status_response
 from berth.process.runtime.serving.time_budget import TimeBudget
+from berth.tools.explain.batch.network_facts import rack_level
+from berth.tools.explain.batch.queues import describe_queues, queue_order_in_leader
 from berth.tools.explain.document import Explanation
-from berth.tools.explain.network_facts import rack_level
-from berth.tools.explain.queues import describe_queues, queue_order_in_leader
 from berth.tools.simulate.fragmentation import pods_on
 from berth.tools.ui.documents import PageState, pod_answer, pod_use, workload_key
 from berth.tools.ui.leader_jobs import jobs_in_leader, names_in_leader

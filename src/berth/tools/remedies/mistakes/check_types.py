@@ -11,8 +11,8 @@ from berth.api.pod import Pod
 from berth.core.plugins.node_resources.shortages import checked_requests
 from berth.core.scheduling.dry_run_verdicts import NOT_ASKED
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.free_resources import FIT, short_resources
 from berth.tools.explain.kinds import CauseKind
+from berth.tools.explain.nodes.free_resources import FIT, short_resources
 from berth.tools.remedies.changes import Candidate
 from berth.tools.remedies.node_roles import FAULTS
 

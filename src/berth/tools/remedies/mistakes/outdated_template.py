@@ -12,9 +12,9 @@ from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.simulated.controllers.revisions import REVISION_HASH
 from berth.simulated.controllers.state import controller_of
 from berth.tools.explain.cause_sentences import NOT_STARTED
+from berth.tools.explain.facts.scheduler_name_policy import is_sent
 from berth.tools.explain.formatting import listed, resource_text
-from berth.tools.explain.free_resources import LIMIT_RANGER
-from berth.tools.explain.scheduler_name_policy import is_sent
+from berth.tools.explain.nodes.free_resources import LIMIT_RANGER
 from berth.tools.remedies.changes import YOU, Candidate, Change
 from berth.tools.remedies.edits import CONTAINER_LISTS, amount_in, as_written, pod_spec, with_field
 from berth.tools.remedies.mistakes.check_types import Case, Mistake

@@ -7,7 +7,7 @@ from berth.api.requests import is_extended
 from berth.core.plugins.node_resources.shortages import INSUFFICIENT
 from berth.tools.explain.cause_sentences import with_evidence
 from berth.tools.explain.document import Because, Explanation
-from berth.tools.explain.last_attempt import reasons_in, says_no_eviction_helps
+from berth.tools.explain.messages.last_attempt import reasons_in, says_no_eviction_helps
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.mistakes.devices import sum_of_devices
 from berth.tools.remedies.mistakes.limit_without_request import limit_as_request

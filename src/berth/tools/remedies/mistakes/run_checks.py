@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.cause_sentences import with_finding
-from berth.tools.explain.component_messages import DEAD_NODE, on_its_node
 from berth.tools.explain.document import HELD_ROOM, TURN, Because, Explanation, Finding
 from berth.tools.explain.kinds import CauseKind
+from berth.tools.explain.messages.component_messages import DEAD_NODE, on_its_node
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.mistakes.devices import (

@@ -7,7 +7,7 @@ import msgspec
 
 from berth.api.json_objects import JsonObject
 from berth.api.node import Taint
-from berth.tools.explain.startup_components import clause_and_advice, own_taints
+from berth.tools.explain.messages.startup_components import clause_and_advice, own_taints
 from berth.tools.remedies.changes import pod_candidate
 from berth.tools.remedies.edits import with_toleration
 from berth.tools.remedies.mistakes.check_types import Case, Mistake

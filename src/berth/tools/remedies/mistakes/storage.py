@@ -10,11 +10,11 @@ from berth.simulated.controllers.state import controller_of
 from berth.simulated.controllers.volumes import class_name_of
 from berth.simulated.worlds.core_link import decoded
 from berth.tools.explain.cause_sentences import NOT_STARTED
-from berth.tools.explain.claim_facts import NO_PROVISIONER, users_of
-from berth.tools.explain.component_messages import STARTING
-from berth.tools.explain.events import Event, Events
+from berth.tools.explain.facts.claim_facts import NO_PROVISIONER, users_of
+from berth.tools.explain.facts.taints import condition_text
 from berth.tools.explain.formatting import listed
-from berth.tools.explain.taints import condition_text
+from berth.tools.explain.messages.component_messages import STARTING
+from berth.tools.explain.messages.events import Event, Events
 from berth.tools.remedies.changes import OPERATOR, Candidate, Change
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.storage_candidates import DEFAULT_CLASS

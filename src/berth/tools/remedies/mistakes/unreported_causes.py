@@ -7,7 +7,7 @@ from berth.api.storage import SELECTED_NODE, WAIT_FOR_FIRST_CONSUMER
 from berth.core.cluster.table.volumes import claims_of
 from berth.tools.explain.cause_sentences import NOT_STARTED
 from berth.tools.explain.formatting import HOSTNAME
-from berth.tools.explain.known_errors import usual_fix
+from berth.tools.explain.messages.known_errors import usual_fix
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.node_roles import fault_text
 

@@ -31,7 +31,7 @@ from berth.core.framework.preemption.victim_units import evictable
 from berth.core.plugins.taint_toleration import has_untolerated_taint
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.network_facts import hard_limits, topology_scores
+from berth.tools.explain.batch.network_facts import hard_limits, topology_scores
 from berth.tools.remedies.edits import in_custom_group, with_spec, with_toleration
 from berth.tools.remedies.moves.eviction_sets import SMALL_CLUSTER, EvictionSet, EvictionSetFinder, kind_of, node_of
 from berth.tools.remedies.moves.exhaustive_search import ExhaustiveMoveSearch

@@ -24,7 +24,7 @@ from berth.tools.explain.cause_sentences import with_finding
 from berth.tools.explain.document import Because, Explanation
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import Viewer, amount_text, quantity_like
-from berth.tools.explain.free_resources import FIT
+from berth.tools.explain.nodes.free_resources import FIT
 from berth.tools.simulate.owners import Owners
 from berth.tools.simulate.scenario import Scenario
 from berth.tools.simulate.scenario_run import Progress, ScenarioRun

@@ -25,7 +25,7 @@ from berth.simulated.controllers.daemon_set import selects
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.workloads import has_template
 from berth.tools.explain.formatting import HOSTNAME
-from berth.tools.explain.free_resources import FIT
+from berth.tools.explain.nodes.free_resources import FIT
 from berth.tools.simulate.sizing.new_cluster import NodeShape
 from berth.tools.simulate.sizing.node_failures import Failure, leaves_lost_node
 from berth.tools.simulate.sizing.worst_packing import Amounts, WorstPacking

@@ -15,7 +15,7 @@ from testkit.views import Views
 
 from berth.api.json_objects import merge_patch
 from berth.core.batch.reservations.recovery.crash_loops import CrashHistory
-from berth.tools.explain.brief_causes import BriefCauses
+from berth.tools.explain.batch.brief_causes import BriefCauses
 
 
 def histories(runs_s):

@@ -1,0 +1,1 @@
+"""Prints answers, shows the progress of long work, and names commands as the user has typed them."""

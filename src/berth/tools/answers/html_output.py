@@ -1,0 +1,72 @@
+"""``-o html``: builds a self-contained page, with precomputed answers for the pods that a reader may open."""
+
+from collections.abc import Iterable, Sequence
+from itertools import islice, zip_longest
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.simulated.worlds.snapshot import LAST_DECISIONS, PastDecision
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
+from berth.tools.explain.document import Explanation, Overview
+from berth.tools.remedies.search import SearchOptions
+from berth.tools.reports.teams_text import main_device
+from berth.tools.simulate.results import RunResult, Simulation
+from berth.tools.ui.cluster_copy_data import last_bindings, state_of
+from berth.tools.ui.documents import PageState, SavedPage, SavedRun, pod_answer, pod_use
+from berth.tools.ui.page_files import page_html
+from berth.tools.ui.simulation_summary import device_history, summarize
+
+_MOST_PODS: Final = 500  # explained in advance; each makes the page slower to write and larger
+_MOST_VERDICTS: Final = 100_000  # pods times nodes: each explanation names all nodes
+
+
+def page_state(answers: CopyAnswers) -> PageState:
+    """Return the page's overview of the cluster, with the same causes that ``berth explain -A`` gives."""
+    world = answers.world
+    found = CopyAnswers(world, answers.source, SearchOptions(time_s=0)).about_namespace("", lambda _: True)
+    return state_of(world, answers.source, answers.now_s, answers.decisions or last_bindings(world), found)
+
+
+def pod_html(found: Explanation, text: str) -> str:
+    """Build the page of one pod from the *text* of its answer alone, so that sharing the page reveals no more."""
+    return page_html(SavedPage((), opened=found.pod.partition("/")[2], summary=text))
+
+
+def overview_html(answers: CopyAnswers, found: Overview) -> str:
+    examples = [each.example for each in found.causes]
+    state = page_state(answers)
+    return page_html(SavedPage([_saved(answers, state, examples)], examples[0].pod if len(examples) == 1 else ""))
+
+
+def simulation_html(simulation: Simulation, worlds: Sequence[SimulatedCluster], summary: str) -> str:
+    source = f"a simulation; rules of {simulation.kubernetes}, seed {simulation.seed}"
+    answers = (CopyAnswers(world, source, SearchOptions(suggests_flags=False)) for world in worlds)
+    device = main_device(simulation.runs)
+    runs = [_simulated(each, run, device) for each, run in zip(answers, simulation.runs, strict=True)]
+    return page_html(SavedPage(runs, summary=summary, results=summarize(simulation)))
+
+
+def _simulated(answers: CopyAnswers, run: RunResult, device: str) -> SavedRun:
+    decisions = [PastDecision(each.at_s, "preempted", each.pod, each.node) for each in run.preempted]
+    decisions += (PastDecision(each.at_s, "bound", each.pod, each.node) for each in run.bound)
+    state = replace(page_state(answers), decisions=sorted(decisions, key=lambda each: each.at_s)[-LAST_DECISIONS:])
+    found = answers.about_many([pod for each in state.causes if (pod := answers.world.pod(each.pods[0]))])
+    saved = _saved(answers, replace(state, notes=()), (each.example for each in found.causes))  # the summary has them
+    devices = device_history(run, device)
+    return replace(saved, name=run.config, before=run.before.nodes, timeline=run.timeline, devices=devices)
+
+
+def _saved(answers: CopyAnswers, state: PageState, examples: Iterable[Explanation]) -> SavedRun:
+    """Collect a page's explanations up to a limit: the *examples*, waiting pods, recently placed pods, the rest."""
+    world = answers.world
+    known = {each.pod: each for each in examples}
+    waiting = (each.pods[: 1 if each.kind.startswith("group-") else None] for each in state.causes)  # a search each
+    keys = [key for turn in zip_longest(*waiting) for key in turn if key]
+    keys += (each.pod for each in reversed(state.decisions))
+    keys += (each.info.key for each in world.cluster.placed_pods())
+    most = len(known) + min(_MOST_PODS, _MOST_VERDICTS // max(1, len(state.rows)))
+    pods = islice(filter(None, map(world.pod, dict.fromkeys([*known, *keys]))), most)
+    found = ((pod, known.get(pod.key) or answers.explained(pod)) for pod in pods)
+    return SavedRun(state, {pod.key: pod_answer(each, pod_use(world.cluster, pod)) for pod, each in found})

@@ -1,0 +1,128 @@
+"""Reads the sources of a command into one snapshot."""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from msgspec.structs import replace
+
+from berth.core.cluster.stores.objects import Kind
+from berth.core.config.field_errors import ConfigError
+from berth.kube.errors import TransportError
+from berth.kube.session import ApiSession
+from berth.simulated.controllers.state import Id
+from berth.simulated.worlds.snapshot import InputError, Snapshot
+from berth.tools.copies.copy_configs import loadable_facts, watched_by_plugins
+from berth.tools.copies.options import LIVE, CopyOptions
+from berth.tools.explain.released_phrases import WITHOUT_LEADER
+from berth.tools.records.input_budget import InputBudget
+from berth.tools.records.lines import Header
+from berth.tools.records.recording_files import is_recording
+from berth.tools.simulate.table_jobs import is_from_table
+from berth.tools.sources.example import is_example
+from berth.tools.sources.files import joined, read_example, read_source
+from berth.tools.sources.leader import SYSTEM, NoLeaderError
+from berth.tools.sources.live import read_live
+from berth.tools.sources.metrics import with_pod_metrics
+from berth.tools.sources.recorded import scheduler_facts
+from berth.tools.sources.table_rows import NO_TITLES
+from berth.tools.sources.usage_history import with_usage_history
+from berth.tools.sources.warned_jobs import with_warned_jobs
+
+
+def read_sources(
+    options: CopyOptions,
+    pod: str = "",
+    more_kinds: Sequence[Kind[Any]] = (),
+    *,
+    lazy_running_pods: bool = False,
+    asked: Id | None = None,
+    with_metrics: bool = False,
+    columns: Mapping[str, str] = NO_TITLES,
+    budget: InputBudget | None = None,
+) -> Snapshot:
+    """Read and merge the sources. See `read_moment` for *pod*.
+
+    A live cluster also gives the objects of *more_kinds*. *lazy_running_pods* is for commands that rarely need the
+    manifests of running pods; see `Snapshot.running`. *columns* has the titles that ``--column`` gives for tables of
+    jobs. A command that reads further files passes the *budget* that they all share.
+    """
+    namespace = options.connection.namespace()
+    budget = budget or InputBudget(options.limits)
+
+    async def read_cluster() -> Snapshot:
+        async with options.connection.session() as session:
+            lists = _read_cluster(options, session, more_kinds, asked, lazy_running_pods=lazy_running_pods)
+            return await (with_pod_metrics(session, lists) if with_metrics else lists)
+
+    def read(name: str) -> Snapshot:
+        if name == LIVE:
+            return asyncio.run(read_cluster())
+        if is_example(name):
+            return read_example(namespace)
+        return read_source(name, namespace, options.at, budget, pod, columns, lazy_running_pods=lazy_running_pods)
+
+    sources = [read(name) for name in options.sources]
+    if options.at and not any(is_recording(Path(name)) for name in options.sources):
+        raise InputError(f"--at {options.at}: want a recording among the sources")
+    snapshot = joined(sources, budget.limits, lazy_running_pods=lazy_running_pods)
+    if columns and not any(map(is_from_table, snapshot.objects)):
+        raise InputError("--column: want a table of jobs or the output of sacct among the sources")
+    return snapshot if options.seed is None else replace(snapshot, seed=options.seed)
+
+
+def with_operators_warnings(options: CopyOptions, snapshot: Snapshot, namespace: str, name: str = "") -> Snapshot:
+    """Apply `with_warned_jobs` if the *snapshot* is from a live cluster. Files already have all that they can give."""
+
+    async def read() -> Snapshot:
+        async with options.connection.session() as session:
+            return await with_warned_jobs(session, snapshot, namespace, name)
+
+    return asyncio.run(read()) if LIVE in options.sources else snapshot
+
+
+async def _read_cluster(
+    options: CopyOptions,
+    session: ApiSession,
+    more_kinds: Sequence[Kind[Any]],
+    asked: Id | None,
+    *,
+    lazy_running_pods: bool,
+) -> Snapshot:
+    try:
+        facts, kinds = await _leaders_facts(options, session)
+        listed = await read_live(
+            session,
+            (*kinds, *more_kinds, *watched_by_plugins(options.rules)),
+            lazy_running_pods=lazy_running_pods,
+            asked=asked,
+        )
+        listed = await with_usage_history(
+            session, listed, (options.leader.namespace, SYSTEM), options.leader.scheduler_name
+        )
+    except TransportError as error:
+        raise InputError(f"API server {session.server}: {error}") from error
+    if facts.config is None:
+        return replace(listed, origin=listed.origin + facts.origin)
+    origin = f"{listed.origin}, for {facts.origin}"
+    facts = replace(facts, events=listed.events, refused=listed.refused, skipped=listed.skipped, kueue=listed.kueue)
+    facts = replace(facts, notes=(*facts.notes, *listed.notes), gaps=listed.gaps, running=listed.running)
+    facts = replace(facts, leader=facts.origin)
+    return replace(facts, objects=listed.objects, now_s=listed.now_s, origin=origin, pasts=listed.pasts)
+
+
+async def _leaders_facts(options: CopyOptions, session: ApiSession) -> tuple[Snapshot, Sequence[Kind[Any]]]:
+    """Return the running Berth's configuration and watched kinds. If they are unknown, the origin says why."""
+    if options.rules.config_files:
+        return Snapshot(), ()
+    try:
+        leader = await options.leader.find_for_copy(session)
+        header = await leader.read("/dump?only=header", Header)
+    except NoLeaderError as error:
+        return Snapshot(origin=options.leader.remark(error)), ()
+    try:
+        return loadable_facts(options.rules, scheduler_facts(header, leader.name))
+    except ConfigError as error:
+        reason = " ".join(str(error).split())
+    return Snapshot(origin=f" ({WITHOUT_LEADER}'s configuration, which may need --plugin-dir: {reason})"), ()

@@ -1,0 +1,1 @@
+"""Interprets what other components report in statuses and events: schedulers, kubelets, autoscalers and Kueue."""

@@ -1,0 +1,1 @@
+"""Explains why a workload lacks pods, or keeps restarting them."""
