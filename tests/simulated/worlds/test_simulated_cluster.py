@@ -9,6 +9,7 @@ from berth.api.json_objects import JsonObject, replaced, without
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
 from berth.testing import a_node, a_pod, a_pod_group
+from berth.testing.world_api import manifest_of
 from berth.v1 import Plugin
 
 
@@ -109,6 +110,17 @@ def test_an_inner_trial_keeps_the_changes_of_the_outer_one_also_after_an_error()
         world.run()
         assert world.pod("default/web-1") is None
     assert state(world) == before
+
+
+def test_an_attempt_that_is_suspended_at_the_deadline_ends_with_its_trial() -> None:
+    world = world_of(a_node())
+    slow = a_pod("slow", labels={f"label-{number}": "a" for number in range(2000)})  # it waits for a time slice
+    with world.stopping(lambda: world.scheduler.has_attempts_in_flight), world.trial():
+        world.apply(manifest_of(slow))
+        world.run()
+        assert waiting(world) == ["slow"]
+    assert not world.scheduler.has_attempts_in_flight
+    assert not world.scheduler.has_work
 
 
 def test_a_gang_that_ran_in_a_trial_waits_again_without_a_reservation() -> None:

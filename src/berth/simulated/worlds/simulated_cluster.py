@@ -435,8 +435,8 @@ class SimulatedCluster:
             resource, change = changes.popleft()
             kind = kind_name(resource)
             is_gone = change.kind == "DELETED"
-            for journal in self._journals:
-                journal.setdefault(Id(kind, *change.key), change.previous)
+            if self._journals:  # the outer trials need not know, because the innermost restores the object
+                self._journals[-1].setdefault(Id(kind, *change.key), change.previous)
             if self._is_core_loaded:
                 self._core.inform(resource, change.previous, None if is_gone else change.entry)
             self._controllers.observe(kind, change.entry.obj, gone=is_gone)
@@ -480,8 +480,8 @@ class SimulatedCluster:
         """Roll back all object changes at the end of the block. Changed pending pods are requeued.
 
         The clock is not rolled back. The cost usually depends only on the number of changes. But the scheduler core is
-        rebuilt if a bound or nominated member of a pod group has changed, or a binding or preemption is in flight,
-        because the core has state about these that the objects do not show.
+        rebuilt if a bound or nominated member of a pod group has changed, or an attempt, a binding or a preemption is
+        in flight, because the core has state about these that the objects do not show.
         """
         self._store_running_pods()
         joining = self._joining
@@ -500,9 +500,8 @@ class SimulatedCluster:
     def _undo(self, journal: dict[Id, Entry | None]) -> None:
         server = self._server
         state = self._controllers.state
-        keeps_core = not self._core.has_tasks and not any(
-            map(self._is_placed_group_member, journal, journal.values(), strict=True)
-        )
+        is_busy = self._core.has_tasks or self.scheduler.has_attempts_in_flight
+        keeps_core = not is_busy and not any(map(self._is_placed_group_member, journal, journal.values(), strict=True))
         restored = [(key, entry) for key, entry in journal.items() if entry is not None]
         for key, entry in reversed(journal.items()):
             obj = server.get(*key)

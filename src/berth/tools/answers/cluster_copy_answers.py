@@ -67,6 +67,7 @@ from berth.tools.explain.remedy import Remedy
 from berth.tools.explain.unverified_advice import full_nodes, pods_on, unverified_fix
 from berth.tools.explain.workloads.missing_pods import blocked_pods, no_pods, refused_workload
 from berth.tools.explain.workloads.owner_state import WORKLOADS
+from berth.tools.remedies.competing_pods import CompetingPods
 from berth.tools.remedies.customary_fixes import with_customary_fix
 from berth.tools.remedies.disruption_prices import DEFAULT_PRICES
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
@@ -81,6 +82,7 @@ from berth.tools.remedies.queue_position import (
 from berth.tools.remedies.ranking import with_safe_fix_first
 from berth.tools.remedies.search import SearchOptions, find_remedies
 from berth.tools.remedies.unapplied_files import UnappliedFiles
+from berth.tools.remedies.workload import Workload as PodWorkload
 from berth.tools.simulate.world_jobs import restarting_jobs_in
 
 _ONE_NAMESPACE: Final = "You may not list all nodes and pods, so the nodes were not checked."
@@ -91,6 +93,7 @@ _BEYOND_THE_COPY: Final[tuple[CauseKind, ...]] = ("last-attempt", "not-tried", K
 _MORE_NODES_HINT: Final = "To see how many more nodes would start it, add --all."
 _ONLY_RESTORING: Final = "Berth tried only remedies that restore resources, such as uncordoning a node."
 _SHORTEST_PLAY_S: Final = 5.0  # --time 0 asks for no search, but new pods must still be placed
+_SHORTEST_FIRST_SEARCH_S: Final = 0.25  # enough to bisect one request on 500 nodes
 _SHORTEST_SEARCH_S: Final = 1.0  # many shorter ones would all find nothing
 
 
@@ -274,18 +277,41 @@ class CopyAnswers:
         """Group the *pods* by cause, and search for remedies. Each workload gets its own search."""
         end_s = time.monotonic() + self._search.time_s
         found = replace(self._causes(pods, end_s), missing=tuple(missing), summary=self._summary)
-        searches = sum(self._may_have_remedy(each.example) for each in found.causes)
+        searches = [each.example for each in found.causes if self._may_have_remedy(each.example)]
         if self._show_cause and searches:
             self._show_cause(found)
+        is_short_of_time = len(searches) > 1 and 0 < self._search.time_s < len(searches) * _SHORTEST_SEARCH_S
+        first = self._with_first_remedies(searches, end_s) if is_short_of_time else {}
+        searches_left = len(searches)
         causes = list[SharedCause]()
         for cause in found.causes:
-            left_s = end_s - time.monotonic()
-            example = self._completed(cause.example, max(left_s / max(1, searches), min(left_s, _SHORTEST_SEARCH_S)))
-            searches -= self._may_have_remedy(cause.example)
+            example = self._completed(cause.example, _share_s(end_s, searches_left, _SHORTEST_SEARCH_S))
+            searches_left -= self._may_have_remedy(cause.example)
+            if not example.remedies and example.pod in first:
+                example = first[example.pod]
             if example.state == "fits" and len(cause.pods) > 1 and not self._is_played:
                 example = replace(example, limits=(*example.limits, TRIED_ALONE))
             causes.append(replace(cause, example=example))
         return replace(found, causes=_merged(causes), source=self.source, limits=tuple(self._notes))
+
+    def _with_first_remedies(self, examples: Sequence[Explanation], end_s: float) -> dict[str, Explanation]:
+        """Find one remedy for each of many causes, before any search looks for the best. Omit causes that get none.
+
+        These searches share the work of hiding the pending pods. Groups come last, because their trials are slow.
+        """
+        world = self.world
+        search = replace(self._search, depth=1, stops_at_first=True)
+        examples = sorted(examples, key=lambda each: each.group is not None)
+        found = {}
+        with world.trial():
+            competing = CompetingPods(world)
+            competing.hide_blocked(world.scheduler.dry_runs())
+            for index, example in enumerate(examples):
+                time_s = _share_s(end_s, len(examples) - index, _SHORTEST_FIRST_SEARCH_S)
+                if time_s > 0 and (pod := world.pod(example.pod)):
+                    with competing.showing(PodWorkload(world, [pod]).waiting_uids()) as hidden:
+                        found[example.pod] = self._completed(example, time_s, replace(search, hidden=hidden))
+        return {key: each for key, each in found.items() if each.remedies}
 
     def _causes(self, pods: Sequence[Pod], end_s: float) -> Overview:
         dry_runs = self.world.scheduler.dry_runs()
@@ -347,13 +373,13 @@ class CopyAnswers:
         has_rules = pod.spec.scheduler_name in self.world.scheduler.dry_runs().profiles
         return self._has_nodes and (has_rules or found.because.kind == "no-scheduler")
 
-    def _completed(self, found: Explanation, time_s: float) -> Explanation:
+    def _completed(self, found: Explanation, time_s: float, options: SearchOptions | None = None) -> Explanation:
         pod = self.world.pod(found.pod)
         if pod and self._may_have_remedy(found):
             found = self._with_use(found if _is_settled(found) else self._with_usual_fix(found, pod), pod)
             if time_s > 0:
                 search = self._with_resource_remedies if _only_waits(found) else self._with_remedies
-                found = search(found, pod, replace(self._search, time_s=time_s))
+                found = search(found, pod, replace(options or self._search, time_s=time_s))
         found = self._stated.with_reservation_warning(found, pod) if pod else found
         return replace(found, limits=(*found.limits, *filter(partial(_concerns, found), self._notes)))
 
@@ -419,6 +445,12 @@ class CopyAnswers:
             return True
         needs = {"VolumeBinding": any(claims_of(pod, pod.spec.volumes)), "DynamicResources": pod.spec.resource_claims}
         return all(plugin in profile.plugins for plugin, is_needed in needs.items() if is_needed)
+
+
+def _share_s(end_s: float, searches: int, shortest_s: float) -> float:
+    """Return the time for the next of so many *searches*: an equal share of the rest, but not uselessly little."""
+    left_s = end_s - time.monotonic()
+    return max(left_s / max(1, searches), min(left_s, shortest_s))
 
 
 def _title(named: Named) -> str:

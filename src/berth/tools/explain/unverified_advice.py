@@ -223,14 +223,15 @@ def _mutual_anti_affinity(cluster: ClusterView, pod: Pod, found: Explanation) ->
     With several nodes, a further node keeps the workloads highly available, and so remains the first remedy.
     """
 
-    def repels(one: Pod, other: Pod) -> bool:
-        terms = cluster.info(one).affinity_terms.required_anti
+    def repels(one: PodInfo, other: Pod) -> bool:
+        terms = one.affinity_terms.required_anti
         return any(matches_all([term], other.metadata.namespace, other.metadata.labels) for term in terms)
 
     if found.because.kind != "anti-affinity":
         return None
-    pods = (*(each.info.pod for each in cluster.placed_pods()), *cluster.unscheduled.values())
-    peers = [each for each in pods if repels(pod, each) and repels(each, pod)]
+    own = cluster.info(pod)
+    infos = (*(each.info for each in cluster.placed_pods()), *map(cluster.info, cluster.unscheduled.values()))
+    peers = [each.pod for each in infos if repels(each, pod) and repels(own, each.pod)]
     if not any(each.spec.node_name and not _is_of_same_workload(each, pod) for each in peers):
         return None
     names = listed(sorted({_name(each, pod) for each in (pod, *peers)}, key=natural))

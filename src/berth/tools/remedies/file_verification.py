@@ -21,6 +21,7 @@ from berth.tools.explain.formatting import workload_of
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.changes import Change, added_nodes, deleted_pods
 from berth.tools.remedies.commands import commands_for
+from berth.tools.remedies.competing_pods import Competitor
 from berth.tools.remedies.daemon_sets import affinity_without
 from berth.tools.remedies.edits import with_spec
 from berth.tools.remedies.move_candidate import MOVE
@@ -59,6 +60,7 @@ class FileVerifier(Verifier):
         members: Sequence[Pod],
         is_late: Callable[[], bool],
         files: UnappliedFiles,
+        hidden: Sequence[Competitor] = (),
         *,
         is_next: bool = False,
     ) -> None:
@@ -73,7 +75,7 @@ class FileVerifier(Verifier):
         self._preempted_anyway = {each.pod for each in world.history if each.what == "preempted"}
         has_placed_pods = any(each.what == "bound" for each in world.history)
         self._starts_again = has_placed_pods or any(map(files.is_update, self._own.values()))
-        super().__init__(world, members, is_late, is_next=is_next)
+        super().__init__(world, members, is_late, hidden, is_next=is_next)
         if self._starts_again and not self._is_group:
             self.workload.count_as_running(self._really_running())
 

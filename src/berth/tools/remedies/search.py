@@ -42,6 +42,7 @@ from berth.tools.remedies.autoscaler_node_candidate import waits_for_node
 from berth.tools.remedies.changes import Candidate, Change, added_nodes, deleted_pods
 from berth.tools.remedies.closest_nodes import Rejection, nearest_rejections, waiting_members
 from berth.tools.remedies.commands import commands_for, owner_uids
+from berth.tools.remedies.competing_pods import HIDDEN, Competitor
 from berth.tools.remedies.daemon_sets import daemon_set_remedies
 from berth.tools.remedies.disruption_prices import DEFAULT_PRICES, SURCHARGES, Prices, price_of
 from berth.tools.remedies.edits import with_spec
@@ -96,17 +97,20 @@ class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         depth: the maximum number of changes in one remedy: 1, 2 or 3.
         show_all: return more than the five best remedies, and do not stop at a good one.
+        stops_at_first: end the search with the first remedy that places all pods.
         allows: a filter that returns True for the candidate remedies to try.
         has_all_kinds: try all candidates, whatever *allows* returns.
         is_next: the job is next in its tenant queue, so pods of equal or lower priority there do not compete with it.
         offline_sources: the arguments that name the user's files, for suggested commands. Empty for a live cluster.
         suggests_flags: the summary may suggest ``--all``. The reader of a web page cannot add a flag.
         files: the manifests that the simulated cluster has, but that the user has not applied yet.
+        hidden: the pending pods of other workloads that the caller has hidden from the scheduler, for several searches.
     """
 
     prices: Prices = msgspec.field(default_factory=lambda: DEFAULT_PRICES)
     depth: int = 2
     show_all: bool = False
+    stops_at_first: bool = False
     time_s: float = SEARCH_TIME_S
     allows: Callable[[Candidate], bool] = bool
     has_all_kinds: bool = False
@@ -114,6 +118,7 @@ class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
     offline_sources: tuple[str, ...] = ()
     suggests_flags: bool = True
     files: UnappliedFiles | None = None
+    hidden: Sequence[Competitor] = ()
 
 
 def find_remedies(
@@ -164,9 +169,8 @@ def find_remedies(
         sentences.append("Not all moves were tried.")
     if verifier.was_overtaken:
         sentences.append("Other waiting pods may take the freed resources first; the remedies account for that.")
-    if remedies and any(
-        other.spec.scheduler_name not in dry_runs.profiles and last_message(other) for other in world.waiting()
-    ):
+    known = {*dry_runs.profiles, HIDDEN}
+    if remedies and any(other.spec.scheduler_name not in known and last_message(other) for other in world.waiting()):
         sentences.append("Pods of an unknown scheduler wait too, and were left out.")
     return tuple(remedies if options.show_all else remedies[:_SHOWN]), " ".join(sentences)
 
@@ -175,8 +179,8 @@ def _verifier_for(
     world: SimulatedCluster, members: Sequence[Pod], is_late: Callable[[], bool], options: SearchOptions
 ) -> Verifier:
     if options.files and can_edit_files(world, options.files, members[0]):
-        return FileVerifier(world, members, is_late, options.files, is_next=options.is_next)
-    return Verifier(world, members, is_late, is_next=options.is_next)
+        return FileVerifier(world, members, is_late, options.files, options.hidden, is_next=options.is_next)
+    return Verifier(world, members, is_late, options.hidden, is_next=options.is_next)
 
 
 @contextmanager
@@ -250,6 +254,7 @@ class _Search:
         self._harmed: dict[Candidates, dict[str, Pod]] = {}  # by rejected combination, the victims that it would harm
         self._left_out_nodes = False
         self._surcharged: set[tuple[str, ...]] = set()  # keys of `best`
+        self._partial: set[tuple[str, ...]] = set()  # those that leave pods pending
         self._owners = owner_uids(verifier.world.all("Service"))  # a waiting pod has had no time to create others
         self.rejecting: set[str] = set()
         self.errors: dict[str, str] = {}
@@ -268,13 +273,13 @@ class _Search:
             tried = 0
             try:
                 sets = self._extended(sets)
-                for candidates in sets:
+                for candidates in sorted(sets, key=self._needs_many_trials):
                     with self._contained(f"a change of the kind {' and '.join(each.kind for each in candidates)}"):
                         self._try(candidates)
                         for fewer in self._with_fewer_labels(candidates):
                             self._try(fewer)
                     tried += 1
-                    if covered and self._has_enough:
+                    if self._has_first or (covered and self._has_enough):
                         return stopped
             except OutOfTimeError:
                 covered.append(f"{100 * tried // max(1, len(sets))} % of the {name}")
@@ -286,6 +291,10 @@ class _Search:
         sizes = ("", ", alone or in pairs", ", alone, in pairs or in triples")[len(covered) - 1]
         return f"None of the changes that Berth knows helps{sizes}{where}."
 
+    def _needs_many_trials(self, candidates: Candidates) -> bool:
+        """Return False for changes of the pod that have no size to bisect, such as a toleration."""
+        return any(each.most > 1 or not self._smallest[each].of_pod for each in candidates)
+
     @contextmanager
     def _contained(self, part: str) -> Iterator[None]:
         """Record an exception from the block in `errors`, so that the search can continue. A timeout propagates."""
@@ -295,6 +304,10 @@ class _Search:
             raise
         except Exception as error:  # noqa: BLE001 - custom objects may have any shape, and the other remedies still help
             self.errors.setdefault(part, f"{type(error).__name__}: {error!s:.200}")
+
+    @property
+    def _has_first(self) -> bool:
+        return self._options.stops_at_first and bool(self.best.keys() - self._partial)
 
     @property
     def _has_enough(self) -> bool:
@@ -392,7 +405,7 @@ class _Search:
         verifier = self._verifier
         if not targets.nodes:
             waiting = verifier.workload.lacking
-            yield from node_candidates(verifier.world, rejections, waiting, len(verifier.competing_pods))
+            yield from node_candidates(verifier.world, rejections, waiting, len(verifier.competing_pods.hidden))
 
     def _without_superseded(self, found: list[Candidate], earlier: Candidates) -> list[Candidate]:
         """Drop the candidates in *found* that the fix of a mistake covers, or that the *earlier* ones make wrong."""
@@ -661,6 +674,9 @@ class _Search:
         ended = [*filter(None, gone), *deleted_pods(changes)]
         self.best[kinds] = with_side_effects(remedy, workload.restarted_by(changes) or (), ended)
         self._surcharged.discard(kinds)
+        self._partial.discard(kinds)
+        if outcome.left:
+            self._partial.add(kinds)
         prices = self._options.prices
         if outcome.left or any(each.costs.get(name, 0) * prices[name] for each in changes for name in SURCHARGES):
             self._surcharged.add(kinds)

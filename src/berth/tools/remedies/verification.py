@@ -6,8 +6,8 @@ whole workload is simulated until it reaches a steady state.
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from math import inf
-from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -24,6 +24,7 @@ from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.remedies.changes import Change, changed_pod
+from berth.tools.remedies.competing_pods import CompetingPods, Competitor, hide, placed_infos, reach_of
 from berth.tools.remedies.edits import as_new, with_spec, without_taint
 from berth.tools.remedies.move_candidate import MOVE
 from berth.tools.remedies.moves.defragmentation_search import DefragmentationSearch
@@ -32,8 +33,6 @@ from berth.tools.remedies.moves.plan_dry_run import taint_node
 from berth.tools.remedies.operator_groups import lower_min_resources, operators_group
 from berth.tools.remedies.queue_position import precedes_as_interrupted_gang
 from berth.tools.remedies.workload import Workload
-
-_NO_SCHEDULER: Final = {"schedulerName": "-"}
 
 
 class OutOfTimeError(Exception):
@@ -101,6 +100,7 @@ class Verifier:
 
     Create it within `SimulatedCluster.trial`, because it hides the pending pods from the scheduler between its tests.
     If the job *is_next* in its tenant queue, pods of equal or lower priority in that queue do not compete with it.
+    *hidden* has the pending pods that the caller has hidden already.
 
     Attributes:
         members: the pod, then the other pending members of its group.
@@ -115,7 +115,13 @@ class Verifier:
     """
 
     def __init__(
-        self, world: SimulatedCluster, members: Sequence[Pod], is_late: Callable[[], bool], *, is_next: bool = False
+        self,
+        world: SimulatedCluster,
+        members: Sequence[Pod],
+        is_late: Callable[[], bool],
+        hidden: Sequence[Competitor] = (),
+        *,
+        is_next: bool = False,
     ) -> None:
         self.world = world
         self._is_late = is_late
@@ -129,27 +135,35 @@ class Verifier:
         self.trials = 0
         self.left_out_moves = False
         for obj in self.workload.replicas:
-            world.put(with_spec(obj, _NO_SCHEDULER))
+            hide(world, obj)
         pod = members[0]
-        owner = members[0].metadata.controller_uid
-        replicas = [other for other in self._others() if owner and _template(world, other) == _template(world, pod)]
-        counts = world.cluster.preemptions.policy.nomination_counts
-        for each in (*replicas, *(other for other in self._others() if not counts(other, pod))):
-            self._hide(each)
         self._queue_name = self._queue_of(pod)
-        for each in self._others():
-            is_later = is_next and each.priority <= pod.priority and self._queue_of(each) == self._queue_name
-            if is_later or precedes_as_interrupted_gang(self._dry_runs, pod, each):
+        is_ignored = partial(self._is_ignored, pod, is_next=is_next)
+        self.competing_pods = CompetingPods(world, (each for each in hidden if not is_ignored(each.info)))
+        for each in self.competing_pods.visible():
+            if is_ignored(self._dry_runs.info(each)):
                 self._hide(each)
+        self.competing_pods.hide_blocked(self._dry_runs)
         world.schedule()
-        near = (each for each in self._others() if self._queue_name and self._queue_of(each) == self._queue_name)
+        self.competing_pods.hide_rest(self._dry_runs)
+        others = (each.info.pod for each in self.competing_pods.hidden.values())
+        near = (each for each in others if self._queue_name and self._queue_of(each) == self._queue_name)
         self.wanting = [*members, *(decoded(each, Pod) for each in self.workload.replicas), *near]
-        self.competing_pods = list(map(self._hide, self._others()))
+        pods = (each.info.pod for each in world.cluster.placed_pods())
+        self._terminating = [each.uid for each in pods if each.metadata.deletion_timestamp]
         self._waited = {each.uid for each in world.cluster.unscheduled.values()}
 
-    def _others(self) -> list[Pod]:
-        own = (each for each in self.world.waiting() if each.spec.scheduler_name in self.dry_runs.profiles)
-        return [each for each in own if not each.status.nominated_node_name]
+    def _is_ignored(self, pod: Pod, info: PodInfo, *, is_next: bool) -> bool:
+        """Return True if the pending pod *info* is a replica of *pod*, or would be scheduled after it."""
+        other = info.pod
+        owner = pod.metadata.controller_uid
+        has_same_owner = owner and owner == other.metadata.controller_uid
+        if has_same_owner and info.spec_template == self._dry_runs.info(pod).spec_template:
+            return True
+        if not self.world.cluster.preemptions.policy.nomination_counts(other, pod):
+            return True
+        is_later = is_next and other.priority <= pod.priority and self._queue_of(other) == self._queue_name
+        return is_later or precedes_as_interrupted_gang(self._dry_runs, pod, other)
 
     def _queue_of(self, pod: Pod) -> str:
         queue = quotas_of(self.world.cluster).queue_of(pod)
@@ -167,7 +181,7 @@ class Verifier:
 
     def _hide(self, pod: Pod) -> JsonObject:
         obj = self.world.get("Pod", pod.metadata.namespace, pod.metadata.name) or {}
-        self.world.put(with_spec(obj, _NO_SCHEDULER))
+        hide(self.world, obj)
         return obj
 
     @property
@@ -178,11 +192,14 @@ class Verifier:
         return self._dry_runs
 
     @contextmanager
-    def _trial(self, changes: Sequence[Change], *, with_competing_pods: bool) -> Iterator[None]:
+    def _trial(
+        self, changes: Sequence[Change], *, with_competing_pods: bool, settles: Outcome | None = None
+    ) -> Iterator[None]:
         """Apply the *changes* to the cluster, but not yet to the waiting pods, and undo them at the end of the block.
 
-        With *with_competing_pods*, the pending pods of other workloads are scheduled before the block runs. Raises
-        `OutOfTimeError` if the time is up before or after the block.
+        With *with_competing_pods*, the pending pods of other workloads are scheduled before the block runs. If the
+        block lets time pass, *settles* is the outcome of the pod's first cycle. Raises `OutOfTimeError` if the time
+        is up before or after the block.
         """
         if self._is_late():
             raise OutOfTimeError
@@ -194,16 +211,31 @@ class Verifier:
             if _changes_cluster(changes):
                 world.reconcile()
                 world.schedule()
-            if with_competing_pods and self.competing_pods:
-                for each in self.competing_pods:
+            if with_competing_pods:
+                for each in self._affected(changes, settles):
                     world.put(each)
                 world.schedule()
             yield
         if self._is_late():
             raise OutOfTimeError
 
+    def _affected(self, changes: Sequence[Change], settles: Outcome | None) -> list[JsonObject]:
+        """Return the competing pods that the applied *changes* may let start. See `_trial` for *settles*."""
+        dry_runs = self.dry_runs
+        departing = []
+        wanted = set[str]()
+        if settles:
+            may_restart = self.workload.has_rollouts and not self.workload.is_too_large
+            leaving = [*(pod for each in changes for pod in each.leaving), *(self.workload.running * may_restart)]
+            uids = {*(each["metadata"]["uid"] for each in leaving), *(each.uid for each in settles.ended)}
+            departing = placed_infos(dry_runs, sorted(uids.union(self._terminating)))
+            wanted = {settles.node, *settles.members.values()}
+        return self.competing_pods.affected(dry_runs, reach_of(dry_runs, changes, departing, wanted))
+
     @contextmanager
-    def changed(self, changes: Sequence[Change], *, with_competing_pods: bool = False) -> Iterator[list[Pod]]:
+    def changed(
+        self, changes: Sequence[Change], *, with_competing_pods: bool = False, settles: Outcome | None = None
+    ) -> Iterator[list[Pod]]:
         """Apply a remedy's *changes* to the simulated cluster, and roll them back at the end of the block.
 
         Yields the pod and the other pending pods of its group, edited and in the scheduling queue. If
@@ -213,7 +245,9 @@ class Verifier:
         Raises `OutOfTimeError` after the search's deadline, and `InputError` if a changed object is invalid.
         """
         world = self.world
-        with self._trial(changes, with_competing_pods=with_competing_pods and _changes_cluster(changes)):
+        with self._trial(
+            changes, with_competing_pods=with_competing_pods and _changes_cluster(changes), settles=settles
+        ):
             for obj in (obj for each in changes for obj in each.leaving):
                 if stored := world.get("Pod", *key_in_store(obj)):
                     world.remove(stored)
@@ -233,7 +267,7 @@ class Verifier:
             outcome = self._attempt(changes, with_competing_pods=False)
         except InputError:  # the API server would reject the change too, for example the name of a claim
             return Outcome()
-        may_be_overtaken = outcome.node and self.competing_pods and _changes_cluster(changes)
+        may_be_overtaken = outcome.node and self.competing_pods.hidden and _changes_cluster(changes)
         if may_be_overtaken:
             outcome = self._attempt(changes, with_competing_pods=True)
             self.was_overtaken |= not outcome.node
@@ -288,7 +322,7 @@ class Verifier:
         if not has_later_effects and outcome.placed >= workload.lacking:
             return outcome
         world = self.world
-        with self._trial(changes, with_competing_pods=True):
+        with self._trial(changes, with_competing_pods=True, settles=outcome):
             start = len(world.history)
             if outcome.plan:
                 self._move(outcome.plan)
@@ -352,7 +386,7 @@ class Verifier:
         may_displace_pods = outcome.displaced or (nominated and any("priority" in each.costs for each in changes))
         if not may_displace_pods:
             return True
-        with self.changed(changes, with_competing_pods=True):
+        with self.changed(changes, with_competing_pods=True, settles=outcome):
             start = len(world.history)
             world.run()
             victims = [each.pod for each in world.history[start:] if each.what == "preempted"]
@@ -425,7 +459,3 @@ def _evicts_resized_pod(changes: Sequence[Change], outcome: Outcome) -> bool:
 
 def _changes_cluster(changes: Sequence[Change]) -> bool:
     return MOVE in changes or any((each.edits or each.created) and not each.of_pod for each in changes)
-
-
-def _template(world: SimulatedCluster, pod: Pod) -> tuple[str | None, bytes]:
-    return pod.metadata.controller_uid, world.cluster.info(pod).spec_template

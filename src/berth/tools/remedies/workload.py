@@ -72,7 +72,9 @@ class Workload:
         cluster = self._world.cluster
         if not owners:
             return []
-        pods = (each.info.pod for each in cluster.placed_pods() if not each.assumed)
+        namespace = self.members[0]["metadata"]["namespace"]
+        near = [each for each in cluster.placed_pods() if each.info.pod.metadata.namespace == namespace]
+        pods = (each.info.pod for each in near if not each.assumed)
         return [pod for pod in pods if pod.metadata.controller_uid in owners and not pod.metadata.deletion_timestamp]
 
     def waiting_uids(self) -> set[str]:

@@ -47,11 +47,20 @@ class Budgets:
 
     def covering(self, pods: MovablePods, ranks: Amounts) -> Coverage:
         """For each PDB that covers some of *pods*, yield its allowed disruptions and the indices of those pods."""
-        namespaces = {sample.pod.metadata.namespace for sample in pods.by_family().samples}
+        families = pods.by_family()
+        by_namespace: dict[str, list[int]] = {}
+        for number, sample in enumerate(families.samples):
+            by_namespace.setdefault(sample.pod.metadata.namespace, []).append(number)
         for budget in self._objects.list(POD_DISRUPTION_BUDGET):
-            if budget.metadata.namespace not in namespaces or (self._needs_labels and budget.selector.empty):
+            if budget.metadata.namespace not in by_namespace or (self._needs_labels and budget.selector.empty):
                 continue
-            weights = pods.weights(partial(self._covers, budget), by_family=budget.selector.ignores_index)
+            if budget.selector.ignores_index:
+                near = by_namespace[budget.metadata.namespace]
+                weights = np.zeros(len(families.samples), dtype=np.int64)
+                weights[[each for each in near if self._covers(budget, families.samples[each])]] = 1
+                weights = weights[families.classes]
+            else:
+                weights = pods.weights(partial(self._covers, budget))
             covered = np.flatnonzero(weights * (ranks != LEAVING_RANK))
             if disrupted := budget.status.disrupted_pods:  # the budget has counted these already
                 covered = covered[[pods.pod(index).pod.metadata.name not in disrupted for index in covered.tolist()]]

@@ -1,0 +1,102 @@
+"""A trial queues only the pending pods that its change concerns, and finds what it would find with all of them."""
+
+import json
+from random import Random
+
+import pytest
+from testkit.effort import cases
+from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.worlds import a_workload, ended, world_of
+
+from berth.api.json_objects import merge_patch
+from berth.cli.main import main
+from berth.tools.answers import cluster_copy_answers
+from berth.tools.remedies.competing_pods import CompetingPods
+from berth.tools.remedies.search import SearchOptions, find_remedies
+
+
+def remedies_for(world, app):
+    pod = next(each for each in world.waiting() if each.metadata.name.startswith(app))
+    found, _ = find_remedies(world, pod, SearchOptions(depth=1, show_all=True), lambda: 0)
+    return [(each.kind, each.text) for each in found]
+
+
+def queue_all_in_each_trial(monkeypatch):
+    monkeypatch.setattr(CompetingPods, "hide_blocked", lambda *_: None)
+    monkeypatch.setattr(CompetingPods, "affected", lambda self, *_: [each.manifest for each in self._in_order])
+
+
+def busy_world(seed):
+    """A Deployment that does not fit wholly, and pending pods of several sizes, priorities and node selectors."""
+    random = Random(seed)
+    nodes = [a_node(f"n{number}", cpu="4", labels={"pool": random.choice("ab")}) for number in range(3)]
+    nodes[0] = merge_patch(nodes[0], {"spec": {"unschedulable": random.random() < 0.5}})
+    world = ended(*nodes, a_workload("Deployment", "web", cpu=random.choice("23"), replicas=7))
+    for number in range(4):
+        spec = {"priority": random.choice((0, 0, 5)), "nodeSelector": random.choice(({}, {"pool": "a"}, {"pool": "c"}))}
+        world.apply(merge_patch(a_pod(f"other-{number}", cpu=random.choice("2345")), {"spec": spec}))
+    if random.random() < 0.5:
+        world.run()
+    return world
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(cases(16)))
+def test_the_remedies_are_those_found_with_all_pending_pods(seed, monkeypatch):
+    found = remedies_for(busy_world(seed), "web")
+    queue_all_in_each_trial(monkeypatch)
+    assert found == remedies_for(busy_world(seed), "web")
+
+
+def queued_beside(world, monkeypatch):
+    names = set()
+    affected = CompetingPods.affected
+
+    def noting(*arguments):
+        found = affected(*arguments)
+        names.update(each["metadata"]["name"] for each in found)
+        return found
+
+    monkeypatch.setattr(CompetingPods, "affected", noting)
+    assert remedies_for(world, "web")
+    return names
+
+
+def test_pods_that_no_change_can_help_are_never_queued(monkeypatch):
+    elsewhere = merge_patch(a_pod("elsewhere", cpu="1"), {"spec": {"nodeSelector": {"pool": "none"}}})
+    pending = a_pod("web", cpu="3"), a_pod("huge", cpu="99"), elsewhere, a_pod("small", cpu="3")
+    world = ended(a_node("n", cpu="4"), a_pod("old", cpu="3"), *pending)
+    assert queued_beside(world, monkeypatch) == {"small"}
+
+
+def test_a_pod_that_would_preempt_on_an_uncordoned_node_is_queued(monkeypatch):
+    cordoned = merge_patch(a_node("n", cpu="4"), {"spec": {"unschedulable": True}})
+    old = merge_patch(a_pod("old", cpu="2"), {"spec": {"nodeName": "n"}})
+    urgent = merge_patch(a_pod("urgent", cpu="4"), {"spec": {"priority": 5}})
+    assert queued_beside(ended(cordoned, old, a_pod("web", cpu="1"), urgent), monkeypatch) == {"urgent"}
+
+
+def test_a_pod_that_fits_into_what_a_rollout_frees_is_queued(monkeypatch):
+    world = ended(a_node("n", cpu="4"), a_workload("Deployment", "web", cpu="3", replicas=2))
+    world.apply(a_pod("other", cpu="2"))
+    world.run()
+    monkeypatch.setattr("berth.tools.remedies.search.node_candidates", lambda *_: ())
+    assert queued_beside(world, monkeypatch) == {"other"}
+
+
+def test_each_of_many_causes_gets_a_remedy_before_any_gets_its_best(monkeypatch, tmp_path, capsys):
+    """Only the first searches get time."""
+    share_s = cluster_copy_answers._share_s
+    monkeypatch.setattr(cluster_copy_answers, "_SHORTEST_SEARCH_S", 1000)
+    monkeypatch.setattr(cluster_copy_answers, "_share_s", lambda *it: share_s(*it) if it[2] < 1000 else 0)
+    node = merge_patch(a_node("n", cpu="4"), {"spec": {"taints": [a_taint("dedicated")]}})
+    cordoned = merge_patch(a_node("m", cpu="16"), {"spec": {"unschedulable": True}})
+    world = world_of(node, cordoned, a_pod("small", cpu="1"), a_pod("large", cpu="8"))
+    file = tmp_path / "cluster.json"
+    file.write_text(json.dumps(world.snapshot().objects), "utf-8")
+    assert main(["why", "-A", str(file), "--time=600s", "-o", "json"]) == 0
+    examples = [each["example"] for each in json.loads(capsys.readouterr().out)["causes"]]
+    assert {each["pod"]: each["repairs"][0]["kind"] for each in examples} == {
+        "default/small": "toleration",
+        "default/large": "uncordon",
+    }
