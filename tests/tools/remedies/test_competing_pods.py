@@ -11,7 +11,7 @@ from testkit.worlds import a_workload, ended, world_of
 from berth.api.json_objects import merge_patch
 from berth.cli.main import main
 from berth.tools.answers import cluster_copy_answers
-from berth.tools.remedies.competing_pods import CompetingPods
+from berth.tools.remedies.competing_pods import CompetingPods, Reach
 from berth.tools.remedies.search import SearchOptions, find_remedies
 
 
@@ -69,18 +69,29 @@ def test_pods_that_no_change_can_help_are_never_queued(monkeypatch):
     assert queued_beside(world, monkeypatch) == {"small"}
 
 
-def test_a_pod_that_would_preempt_on_an_uncordoned_node_is_queued(monkeypatch):
+def affected(world, reach, change=None):
+    with world.trial():
+        competing = CompetingPods(world)
+        competing.hide_blocked(world.scheduler.dry_runs())
+        if change:
+            world.put(change)
+        return [each["metadata"]["name"] for each in competing.affected(world.scheduler.dry_runs(), reach)]
+
+
+def test_a_pod_that_would_preempt_on_an_uncordoned_node_is_queued():
     cordoned = merge_patch(a_node("n", cpu="4"), {"spec": {"unschedulable": True}})
     old = merge_patch(a_pod("old", cpu="2"), {"spec": {"nodeName": "n"}})
     urgent = merge_patch(a_pod("urgent", cpu="4"), {"spec": {"priority": 5}})
-    assert queued_beside(ended(cordoned, old, a_pod("web", cpu="1"), urgent), monkeypatch) == {"urgent"}
+    world = ended(cordoned, old, a_pod("patient", cpu="4"), urgent)
+    assert affected(world, Reach({"n"}), {**world.get("Node", "", "n"), "spec": {}}) == ["urgent"]
 
 
 def test_a_pod_that_fits_into_what_a_rollout_frees_is_queued(monkeypatch):
     world = ended(a_node("n", cpu="4"), a_workload("Deployment", "web", cpu="3", replicas=2))
     world.apply(a_pod("other", cpu="2"))
     world.run()
-    monkeypatch.setattr("berth.tools.remedies.search.node_candidates", lambda *_: ())
+    for others in ("node_candidates", "candidates_of_cluster"):
+        monkeypatch.setattr(f"berth.tools.remedies.search.{others}", lambda *_: ())
     assert queued_beside(world, monkeypatch) == {"other"}
 
 

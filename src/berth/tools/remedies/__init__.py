@@ -14,11 +14,12 @@ Throughout the package, *members* are the pending pod and the other pending pods
 of other workloads that may be scheduled first. A *trial* is a simulation that is rolled back. A *surcharge* is a large
 price penalty that ranks a risky or incomplete remedy behind the others.
 
-Read `changes`, `disruption_prices`, `search` and `verification` first. `closest_nodes` selects the rejections from
-which the `*_candidate` and `*_candidates` modules, `typos`, `node_edits`, `new_nodes` and `wider_topology` generate
-candidates. `remedy_builder` and `commands` format the result. `mistakes` detects common misconfigurations, and `moves`
-plans the relocation of running pods. `in_leader_search` is a reduced search that runs inside the scheduler.
-`file_verification` tests remedies for manifests that are not applied yet.
+Read `changes`, `disruption_prices`, `search` and `verification` first. `competing_pods` keeps a trial from
+scheduling pods that its change cannot concern. `closest_nodes` selects the rejections from which the `*_candidate` and
+`*_candidates` modules, `typos`, `node_edits`, `new_nodes` and `wider_topology` generate candidates. `remedy_builder`
+and `commands` format the result. `mistakes` detects common misconfigurations, and `moves` plans the relocation of
+running pods. `in_leader_search` is a reduced search that runs inside the scheduler. `file_verification` tests remedies
+for manifests that are not applied yet.
 
 Every `Remedy` has been tested with the scheduler's own code, except for waiting for an autoscaler's node. A search
 rolls back all its changes to the simulated cluster.
