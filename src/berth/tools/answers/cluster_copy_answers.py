@@ -504,7 +504,11 @@ def answers_on(
     config = rules.last_file or ("default" if snapshot.config is None else "its own")
     if not rules.config_files:
         snapshot = with_assumed_plugins(snapshot, schedulers_with_quotas(snapshot))
-    world = SimulatedCluster(snapshot, config_of_copy(rules, snapshot))
+    effective = config_of_copy(rules, snapshot)
+    if snapshot.config is None and not rules.config_files:  # nothing shows that Berth runs in this cluster
+        of_kube_scheduler = effective.profiles_of_kube_scheduler | {DEFAULT_SCHEDULER_NAME}
+        effective = replace(effective, profiles_of_kube_scheduler=of_kube_scheduler)
+    world = SimulatedCluster(snapshot, effective)
     world = _with_lookalike_schedulers(world, snapshot)
     if files:
         search = replace(search, files=UnappliedFiles(snapshot, files, world.effective))

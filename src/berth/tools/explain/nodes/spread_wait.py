@@ -17,6 +17,7 @@ from berth.tools.explain.messages.last_attempt import last_message
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.nodes.timed_waits import with_timed_wait
 
+_ASSUMED: Final = ", which is assumed here; if Berth has replaced it, add --config default or your --config FILE"
 _AFTER_WAIT: Final = "its spread is relaxed"
 _CHART_SCHEDULER_NAME: Final = "berth"  # the chart's default, which identifies Berth if no configuration is readable
 
@@ -37,7 +38,9 @@ def with_spread_wait(found: Explanation, dry_runs: DryRunScheduler, pod: Pod, no
     if value is None or found.state != "waiting":
         return found
     if _is_for_kube_scheduler(dry_runs, pod):
-        return with_evidence(found, f"its annotation {RELAX_SPREAD_ANNOTATION} has no effect with kube-scheduler")
+        is_guess = dry_runs.cluster.attached(ProfileOwners).assumed.issuperset(dry_runs.profiles)
+        clause = f"its annotation {RELAX_SPREAD_ANNOTATION} has no effect with kube-scheduler"
+        return with_evidence(found, clause + _ASSUMED * is_guess)
     if _is_member(dry_runs, pod):
         return with_evidence(found, f"its annotation {RELAX_SPREAD_ANNOTATION} has no effect in a pod group")
     if parse_wait_s(value) is None:
