@@ -265,7 +265,9 @@ def test_the_search_has_a_limit() -> None:
 @pytest.fixture
 def steps(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     shown: list[str] = []
-    monkeypatch.setattr("berth.cli.terminal.progress_line.Steps.trying", lambda _steps, what, _share: shown.append(what))
+    monkeypatch.setattr(
+        "berth.cli.terminal.progress_line.Steps.trying", lambda _steps, what, _share: shown.append(what)
+    )
     return shown
 
 
