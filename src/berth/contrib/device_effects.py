@@ -51,7 +51,7 @@ class Effects(NamedTuple):
 
     @property
     def num_columns(self) -> int:
-        return self.free.shape[-1]
+        return int(self.free.shape[-1])
 
     @property
     def size_bytes(self) -> int:

@@ -188,7 +188,8 @@ class NetworkTopology:
 def _places(amounts: NDArray[Any]) -> Indices:
     """Return how many distinct amounts are less than each one. `np.unique` would take several times as long."""
     ordered = np.sort(amounts)
-    return ordered[1:][ordered[1:] != ordered[:-1]].searchsorted(amounts, side="right")
+    places: Indices = ordered[1:][ordered[1:] != ordered[:-1]].searchsorted(amounts, side="right")
+    return places
 
 
 def _hint_for_hyper_node(pod: PodInfo, old: Any, new: Any) -> Hint:
