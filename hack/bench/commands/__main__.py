@@ -25,6 +25,7 @@ from e2e.gobuild import AssetsError
 from e2e.volcano.manager import install_definitions
 from hack.bench.batch import OWN_DEFINITIONS
 from hack.bench.commands.cluster import GPUS_PER_NODE, WAITING_POD, GeneratedCluster, job_table
+from hack.bench.commands.exports import write_json, write_yaml
 from hack.bench.commands.process_cost import Cost, cost_of
 from hack.bench.realistic import Json
 from hack.bench.run import built_assets
@@ -77,24 +78,15 @@ LIVE = {
     "`move --dry-run`, live": f"berth move live-plan.yaml --dry-run {_WITH}",
     "`release-holds`, live": "berth release-holds",
     "`doctor`, live": "berth doctor --config running.yaml",
-    "`shadow --for 10s`, live": f"berth shadow --for 10s --delay 1s {_WITH}",
+    "`shadow`, live, until it is idle": f"berth shadow {_WITH}",
     "`run --record`, live, until it is idle": "berth run --config running.yaml --secure-port 0 --record records",
     "`replay` of that live run": "berth replay records",
 }
-_SERVERS = "ui", "run"
+_SERVERS = "ui", "shadow", "run"
 _PROGRAMS = {"python": sys.executable, "berth": str(Path(sys.executable).with_name("berth"))}
 _CREATION_ORDER = "Namespace", "Node", "Queue", "PodGroup", "Deployment", "ReplicaSet", "Job", "Pod"
 
 type Results = dict[str, dict[int, Cost]]  # by row and number of nodes
-
-
-class _KubectlDumper(yaml.CSafeDumper):
-    def ignore_aliases(self, _data: object) -> bool:
-        return True
-
-    def represent_scalar(self, tag: str, value: str, style: str | None = None) -> yaml.ScalarNode:
-        """Quote a text such as 0089, which Go would read as a number."""
-        return super().represent_scalar(tag, value, '"' if tag.endswith(":str") and value.isdigit() else style)
 
 
 def write_files(folder: Path, objects: list[Json], nodes: int, seed: int, *, with_yaml: bool) -> None:
@@ -105,14 +97,9 @@ def write_files(folder: Path, objects: list[Json], nodes: int, seed: int, *, wit
         "pod.json": a_pod("copy", cpu="4"),
     }
     for name, content in contents.items():
-        with (folder / name).open("w", encoding="utf-8") as file:
-            json.dump(content, file, indent=4, sort_keys=True)
+        write_json(folder / name, content)
     if with_yaml:
-        with (folder / "cluster.yaml").open("w", encoding="utf-8") as file:
-            file.write("apiVersion: v1\nitems:\n")
-            for each in objects:  # PyYAML's tree of a whole cluster would not fit into memory
-                yaml.dump([each], file, _KubectlDumper)
-            file.write("kind: List\n")
+        write_yaml(folder / "cluster.yaml", contents["cluster.json"])
     (folder / "jobs.csv").write_text("".join(job_table(nodes, TABLE_NODES * GPUS_PER_NODE, seed)), "utf-8")
     config = yaml.safe_load(CONFIG.read_text("utf-8"))
     config["profiles"].append({"schedulerName": "default-scheduler"})

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-_STOPPED = 1, 128 + signal.SIGTERM  # as kube-scheduler does, `berth run` without a lease ends with 1
+_STOPPED = 1, 128 + signal.SIGTERM  # `run` without a lease, and `shadow` without a decision, end with 1
 _IDLE_S = 3
 _IDLE_TICKS = 6  # of CPU time in `_IDLE_S`, at 100 ticks a second
 
@@ -36,12 +36,14 @@ def cost_of(command: Sequence[str], folder: Path, kubeconfig: str, limit_s: int,
         resource.prlimit(child.pid, resource.RLIMIT_CPU, (limit_s, limit_s))
         if serves:
             _wait_until_idle(child.pid)
+        is_stopped = serves and not os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        if is_stopped:
             os.kill(child.pid, signal.SIGTERM)
         _, status, usage = os.wait4(child.pid, 0)
     failure = ""
     if (code := os.waitstatus_to_exitcode(status)) == -signal.SIGKILL:
         failure = "killed"
-    elif code and not (serves and code in _STOPPED):
+    elif code and not (is_stopped and code in _STOPPED):
         failure = f"exit code {code}: {log.read_text('utf-8').strip().rpartition('\n')[2]}"
     return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss // 1024, failure)
 
