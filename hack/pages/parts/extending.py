@@ -47,7 +47,7 @@ IN_PLUGIN_FIELDS = {f"{cls}.{name}" for cls in ("Pod", "Node") for name in ("met
 
 
 def first_plugin() -> str:
-    return f"```python\n{(files('berth.cli') / 'plugin_templates' / 'fast_disk.py.txt').read_text('utf-8')}```"
+    return f"```python\n{(files('berth.cli.commands') / 'plugin_templates/fast_disk.py.txt').read_text('utf-8')}```"
 
 
 def plugin_api() -> str:
