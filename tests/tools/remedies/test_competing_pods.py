@@ -23,7 +23,7 @@ def remedies_for(world, app):
 
 def queue_all_in_each_trial(monkeypatch):
     monkeypatch.setattr(CompetingPods, "hide_blocked", lambda *_: None)
-    monkeypatch.setattr(CompetingPods, "affected", lambda self, *_: [each.manifest for each in self._in_order])
+    monkeypatch.setattr(CompetingPods, "affected", lambda self, *_: [each.manifest for each in self.in_order])
 
 
 def busy_world(seed):
@@ -93,6 +93,18 @@ def test_a_pod_that_fits_into_what_a_rollout_frees_is_queued(monkeypatch):
     for others in ("node_candidates", "candidates_of_cluster"):
         monkeypatch.setattr(f"berth.tools.remedies.search.{others}", lambda *_: ())
     assert queued_beside(world, monkeypatch) == {"other"}
+
+
+def test_no_move_is_offered_if_a_pod_that_tolerates_the_hold_takes_the_freed_node():
+    def moves(tolerations):
+        web = a_workload("Deployment", "web", cpu="1500m", replicas=2)
+        world = ended(a_node("n0", cpu="3"), a_node("n1", cpu="3"), web)
+        world.apply(merge_patch(a_pod("rival", cpu="2"), {"spec": {"tolerations": tolerations}}))
+        world.apply(a_pod("me", cpu="2"))
+        return [kind for kind, _ in remedies_for(world, "me") if kind == "move"]
+
+    assert moves([]) == ["move"]
+    assert moves([{"operator": "Exists"}]) == []
 
 
 def test_each_of_many_causes_gets_a_remedy_before_any_gets_its_best(monkeypatch, tmp_path, capsys):

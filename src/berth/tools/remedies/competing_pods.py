@@ -135,14 +135,14 @@ class CompetingPods:
             yield [each for each in self.hidden.values() if each.unit not in units]
 
     @cached_property
-    def _in_order(self) -> list[Competitor]:
+    def in_order(self) -> list[Competitor]:
         """The hidden pods in the order of their arrival. No pod is hidden after the first trial."""
         return [self.hidden[pod.uid] for pod in self._world.waiting() if pod.uid in self.hidden]
 
     @cached_property
     def _examples(self) -> list[Competitor]:
         """One pod for each unit, or for each spec in a group."""
-        return list({(each.unit, each.info.spec_template): each for each in reversed(self._in_order)}.values())
+        return list({(each.unit, each.info.spec_template): each for each in reversed(self.in_order)}.values())
 
     def affected(self, dry_runs: DryRunScheduler, reach: Reach) -> list[JsonObject]:
         """Return the manifests of the hidden pods that may start, preempt or reserve nodes after a trial's change."""
@@ -157,7 +157,7 @@ class CompetingPods:
         reserving = [each for each in jobs if _fits_if_empty(dry_runs, each.info, reach.wanted)]
         units.update(each.unit for each in reserving if each.is_member)
         uids = {each.info.uid for each in reserving}
-        return [each.manifest for each in self._in_order if each.unit in units or each.info.uid in uids]
+        return [each.manifest for each in self.in_order if each.unit in units or each.info.uid in uids]
 
 
 def hide(world: SimulatedCluster, manifest: JsonObject) -> None:

@@ -221,6 +221,8 @@ class Verifier:
 
     def _affected(self, changes: Sequence[Change], settles: Outcome | None) -> list[JsonObject]:
         """Return the competing pods that the applied *changes* may let start. See `_trial` for *settles*."""
+        if MOVE in changes:  # the plan is not known yet, and may free any node
+            return [each.manifest for each in self.competing_pods.in_order]
         dry_runs = self.dry_runs
         departing = []
         wanted = set[str]()
