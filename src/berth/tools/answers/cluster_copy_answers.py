@@ -502,12 +502,17 @@ def answers_on(
     """Load a copy of the cluster. *files* are the manifests in *snapshot* that the user has not applied yet."""
     check_one_config(rules)
     config = rules.last_file or ("default" if snapshot.config is None else "its own")
+    with_quotas = set() if rules.config_files else schedulers_with_quotas(snapshot)
+    shows_berth = rules.config_files or snapshot.config is not None or DEFAULT_SCHEDULER_NAME in with_quotas
     if not rules.config_files:
-        snapshot = with_assumed_plugins(snapshot, schedulers_with_quotas(snapshot))
+        snapshot = with_assumed_plugins(snapshot, with_quotas)
     effective = config_of_copy(rules, snapshot)
-    if snapshot.config is None and not rules.config_files:  # nothing shows that Berth runs in this cluster
-        of_kube_scheduler = effective.profiles_of_kube_scheduler | {DEFAULT_SCHEDULER_NAME}
-        effective = replace(effective, profiles_of_kube_scheduler=of_kube_scheduler)
+    if not shows_berth:
+        effective = replace(
+            effective,
+            assumed_profiles=frozenset(each.scheduler_name for each in effective.config.profiles),
+            profiles_of_kube_scheduler=effective.profiles_of_kube_scheduler | {DEFAULT_SCHEDULER_NAME},
+        )
     world = SimulatedCluster(snapshot, effective)
     world = _with_lookalike_schedulers(world, snapshot)
     if files:
