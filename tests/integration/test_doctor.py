@@ -86,7 +86,7 @@ def test_the_printed_roles_grant_the_missing_permissions_and_suffice(
 def test_a_wrong_clock_a_missing_resource_and_a_dead_extender_are_named(
     real_scene: Scene, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("berth.cli.commands.doctor.time", SimpleNamespace(time=lambda: time.time() + 600))
+    monkeypatch.setattr("berth.tools.doctor.checks.time", SimpleNamespace(time=lambda: time.time() + 600))
     (port,) = free_ports(1)
     alive = real_scene.api.server
     extenders: list[dict[str, Any]] = [

@@ -4,8 +4,7 @@ import msgspec
 
 from berth.api.node import Node
 from berth.api.pod import Pod
-from berth.api.quantity import QuantityError
-from berth.simulated.apiserver.kinds.quantities import canonical
+from berth.api.quantity import QuantityError, nano_value
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -23,7 +22,7 @@ def is_well_formed(obj: Pod | Node) -> bool:
             has_required_fields = all(taint.key and taint.effect for taint in obj.spec.taints)
         for amounts in lists:
             for text in amounts.values():
-                canonical(text)
+                nano_value(text)
     except QuantityError, OverflowError:
         return False
     return has_required_fields and all(each.uid and each.kind and each.name for each in obj.metadata.owner_references)
