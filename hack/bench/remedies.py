@@ -21,7 +21,7 @@ from berth.cli.flags.parsers.explain import explain_parser
 from berth.cli.flags.remedy_options import search_options
 from berth.process.runtime.garbage_collection import COLLECT_AFTER
 from berth.simulated.worlds.snapshot import Snapshot
-from berth.tools.answers.cluster_copy_answers import answers_on
+from berth.tools.answers.copy_loading import answers_on
 from berth.tools.answers.pod_names import parse_name
 
 Json = dict[str, Any]

@@ -19,6 +19,7 @@ from berth.cli.flags.copy_options import rules_of
 from berth.cli.flags.parsers.explain import explain_parser
 from berth.cli.flags.remedy_options import search_options
 from berth.tools.answers import cluster_copy_answers
+from berth.tools.answers.copy_loading import answers_on
 from berth.tools.answers.pod_names import Named
 from berth.tools.explain.overview import limited_overview
 from berth.tools.reports.explanation_text import explanation_text, overview_text
@@ -91,7 +92,7 @@ def test_each_pod_has_one_cause(seed, monkeypatch):
     api = ListingApi(a_cluster(random.Random(seed)), **rights)
     snapshot = asyncio.run(read_namespace(api, "default") if name == "one namespace" else read_live(api))
     args = explain_parser().parse_args([f"--time={TIME_S}"])
-    answers = cluster_copy_answers.answers_on(rules_of(args), snapshot, search_options(args))
+    answers = answers_on(rules_of(args), snapshot, search_options(args))
     waiting = answers.world.waiting()
     listed = limited_overview(answers.world.scheduler.dry_runs(), waiting)  # as the page and berth simulate have it
 

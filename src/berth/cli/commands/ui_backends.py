@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from berth.cli.flags.shared_flags import add_scheduler_options
 from berth.cli.terminal.command_name import typed
-from berth.tools.answers.cluster_copy_answers import answers_on
+from berth.tools.answers.copy_loading import answers_on
 from berth.tools.answers.html_output import page_state
 from berth.tools.answers.leader_answers import explain_live
 from berth.tools.answers.leader_query import ask_leader

@@ -8,7 +8,8 @@ import msgspec
 from berth.api.meta import Labels
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import Snapshot
-from berth.tools.answers.cluster_copy_answers import CopyAnswers, answers_on
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
+from berth.tools.answers.copy_loading import answers_on
 from berth.tools.answers.leader_answers import explain_live, with_leaders_causes
 from berth.tools.answers.leader_query import LeaderReply
 from berth.tools.answers.new_workloads import has_untested_replicas, named_manifests, without_note_on_checked_quotas

@@ -1,0 +1,63 @@
+"""Loads the copy of the cluster that answers a question, with the rules of each pod's scheduler."""
+
+from msgspec.structs import replace
+
+from berth.core.config.types import DEFAULT_SCHEDULER_NAME
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.simulated.worlds.snapshot import Snapshot
+from berth.tools.answers.cluster_copy_answers import CopyAnswers
+from berth.tools.copies.assumed_config import schedulers_with_quotas, with_assumed_plugins, with_default_rules
+from berth.tools.copies.copy_configs import check_one_config, config_of_copy
+from berth.tools.copies.options import Rules
+from berth.tools.explain.document import ShowCause
+from berth.tools.explain.messages import last_attempt
+from berth.tools.explain.messages.last_attempt import last_message
+from berth.tools.remedies.search import SearchOptions
+from berth.tools.remedies.unapplied_files import UnappliedFiles
+
+
+def answers_on(
+    rules: Rules,
+    snapshot: Snapshot,
+    search: SearchOptions,
+    show_cause: ShowCause | None = None,
+    files: Snapshot | None = None,
+) -> CopyAnswers:
+    """Load a copy of the cluster. *files* are the manifests in *snapshot* that the user has not applied yet."""
+    check_one_config(rules)
+    config = rules.last_file or ("default" if snapshot.config is None else "its own")
+    with_quotas = set() if rules.config_files else schedulers_with_quotas(snapshot)
+    shows_berth = rules.config_files or snapshot.config is not None or DEFAULT_SCHEDULER_NAME in with_quotas
+    if not rules.config_files:
+        snapshot = with_assumed_plugins(snapshot, with_quotas)
+    effective = config_of_copy(rules, snapshot)
+    if not shows_berth:
+        effective = replace(
+            effective,
+            assumed_profiles=frozenset(each.scheduler_name for each in effective.config.profiles),
+            profiles_of_kube_scheduler=effective.profiles_of_kube_scheduler | {DEFAULT_SCHEDULER_NAME},
+        )
+    world = SimulatedCluster(snapshot, effective)
+    world = _with_lookalike_schedulers(world, snapshot)
+    if files:
+        search = replace(search, files=UnappliedFiles(snapshot, files, world.effective))
+    source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {config} configuration"
+    source = snapshot.origin if "nodes" in snapshot.refused else source
+    answers = CopyAnswers(world, source, search, snapshot.decisions, show_cause)
+    if snapshot.decisions and snapshot.decisions[-1].at_s == snapshot.now_s and not rules.are_given:
+        answers.just_bound = snapshot.decisions[-1].pod
+    return answers
+
+
+def _with_lookalike_schedulers(world: SimulatedCluster, snapshot: Snapshot) -> SimulatedCluster:
+    """Give the default rules to each unknown scheduler whose last rejection message these rules reproduce."""
+    dry_runs = world.scheduler.dry_runs()
+    default = DEFAULT_SCHEDULER_NAME
+    others = (pod for pod in world.waiting() if pod.spec.scheduler_name not in dry_runs.profiles)
+    newest = {pod.spec.scheduler_name: pod for pod in others if last_attempt.counts_nodes(last_message(pod))}
+    names = []
+    for name, pod in newest.items():
+        tried = dry_runs.attempt(replace(pod, spec=replace(pod.spec, scheduler_name=default)), preempt=False)
+        if last_attempt.without_preemption(tried.status.message) == last_attempt.without_preemption(last_message(pod)):
+            names.append(name)
+    return SimulatedCluster(snapshot, with_default_rules(world.effective, names, snapshot)) if names else world
