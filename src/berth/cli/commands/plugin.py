@@ -21,7 +21,8 @@ from berth.core.config.field_errors import ConfigError
 from berth.core.extending.plugin_class import PluginClass
 from berth.core.registry import IN_TREE
 from berth.tools.configs.config_loading import load_config
-from berth.tools.configs.plugin_sources import find_plugins, installed, is_test_file
+from berth.tools.configs.installed_plugins import installed
+from berth.tools.configs.plugin_sources import find_plugins, is_test_file
 
 _TEMPLATES: Final = {
     "fast_disk.py": "the plugin: a filter and a score",

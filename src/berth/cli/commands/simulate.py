@@ -95,6 +95,11 @@ def _setup(options: Namespace, rules: Rules, sources: Snapshot, template: Snapsh
     if template is not None and snapshot.config is None:
         snapshot = replace(snapshot, gates={**gates_in_use(template), **snapshot.gates})
     effective = config_of_copy(rules, snapshot, file)
+    if options.play_timers and effective.user_plugins and snapshot.deployment and not file:
+        raise InputError(
+            "--play-timers: want --config, because the plugins would send requests to addresses from the ConfigMap of "
+            f"the Deployment {snapshot.deployment}"
+        )
     if options.history:
         effective = with_default_rules(effective, past_schedulers(sources), snapshot)
     unnamed = DEFAULT_CONFIG if snapshot.config is None else "the source's configuration"

@@ -7,6 +7,7 @@ from berth.cli.flags.connection_flags import connection_of
 from berth.cli.flags.leader_flags import leader_choice_of
 from berth.cli.flags.limit_flag import limit_flags, limits_of
 from berth.cli.flags.scheduler_flags import EarlyExit, parse_flags
+from berth.core.config.options import RunOptions
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.copies.options import LIVE, CopyOptions, Rules
 
@@ -21,6 +22,7 @@ def copy_options(args: Namespace, sources: Sequence[str] = (), plugin_timeout: s
         limits_of(args),
         args.at,
         args.seed,
+        _parsed,
     )
 
 
@@ -37,11 +39,15 @@ def rules_of(args: Namespace, plugin_timeout: str = "") -> Rules:
         "plugin-dir": [args.plugin_dir],
         "plugin-timeout": [plugin_timeout],
     }
+    flags = _parsed([f"--{flag}={each}" for flag, given in values.items() for each in given if each])
+    return Rules(tuple(args.config), flags)
+
+
+def _parsed(arguments: Sequence[str]) -> RunOptions:
     try:
-        flags = parse_flags([f"--{flag}={each}" for flag, given in values.items() for each in given if each])
+        return parse_flags(arguments)
     except EarlyExit as error:
         raise InputError(str(error.__cause__)) from error
-    return Rules(tuple(args.config), flags)
 
 
 def offline_sources(args: Namespace, sources: Sequence[str], new_files: Sequence[str] = ()) -> tuple[str, ...]:

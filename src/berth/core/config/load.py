@@ -64,16 +64,16 @@ class ConfigFile:
         ConfigError: the file cannot be read or parsed.
     """
 
-    def __init__(self, path: str, content: Mapping[str, Any] | None = None) -> None:
+    def __init__(self, path: str, content: Mapping[str, Any] | bytes | None = None) -> None:
         """Read the file at *path*. If *content* is given, parse that instead, and use *path* only in errors."""
         self._path = path
         self._lines: Mapping[str, int] = {}
         try:
-            data = read_bytes(path) if content is None else json.encode(content)
+            data = read_bytes(path) if content is None else content
         except OSError as error:
             raise ConfigError([other("", f"cannot read configuration file {path}: {error.strerror}")]) from error
         try:
-            parsed = Document(data)
+            parsed = Document(data if isinstance(data, bytes) else json.encode(data))
         except ConfigError as error:
             raise self.locate(error) from error
         self._lines = parsed.lines

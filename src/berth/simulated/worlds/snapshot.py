@@ -84,6 +84,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         metrics: the measured usage of pods. Only explanations and dumps read it.
         virtual_pods: the reservations of a dumped scheduler. Simulations ignore them, as nothing would release them.
         leader: the name of the leader that supplied *config* for a live cluster, if any.
+        deployment: the name of Berth's Deployment, if *config* is from its ConfigMap.
         limits: on the pods that the workloads may create.
     """
 
@@ -111,6 +112,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     metrics: PodMetrics = PodMetrics()
     virtual_pods: Sequence[Pod] = ()
     leader: str = ""
+    deployment: str = ""
     limits: InputLimits = DEFAULT_LIMITS
 
     @property

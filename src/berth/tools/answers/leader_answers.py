@@ -137,7 +137,7 @@ def _from_lists(
         return on_copy(replace(snapshot, origin=snapshot.origin + reason))
     except InputError as error:
         raise type(error)(f"{error}{reason}") from error
-    return on_copy(snapshot if snapshot.config is None else replace(snapshot, origin=snapshot.origin + reason))
+    return on_copy(replace(snapshot, origin=snapshot.origin + reason) if snapshot.leader else snapshot)
 
 
 def _about_placeholders(options: CopyOptions, named: Named) -> Explanation | None:

@@ -10,10 +10,9 @@ import logging
 import signal
 import sys
 import threading
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from functools import cache, lru_cache, partial
-from importlib.metadata import EntryPoint, entry_points
+from importlib.metadata import EntryPoint
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, NamedTuple
@@ -21,7 +20,6 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from berth.api.quantity import nano_value
-from berth.contrib import PLUGINS
 from berth.core.config.field_errors import Fault, invalid, other, refuse
 from berth.core.config.options import RunOptions
 from berth.core.config.versions import ROWS
@@ -30,11 +28,11 @@ from berth.core.extending.plugin_class import PluginClass, describe, has_extensi
 from berth.core.framework.user_plugin_messages import Limits
 from berth.core.registry import IN_TREE
 from berth.tools.configs.config_files import plugin_files
+from berth.tools.configs.installed_plugins import installed
 from berth.tools.configs.plugin_metrics import PLUGIN_METRICS
 
 _LOG = logging.getLogger(__name__)
 
-ENTRY_POINT_GROUP: Final = "berth.plugins"
 SLOW_IMPORT_S: Final = 10.0  # a start has no time limit, so the log must say what it waits for
 _TAKEN: Final = frozenset(IN_TREE).union(plugin.name for row in ROWS for plugin in row.multi_point)
 _REMEMBERED_VERSIONS: Final = 4  # of a file; so a plugin keeps its state if a rejected change is taken back
@@ -74,15 +72,6 @@ def find_plugins(options: RunOptions, wanted: Collection[str]) -> dict[str, Plug
     refuse([fault for source in sources for fault in _passed_over(source, set(wanted) - found.keys() - _TAKEN)])
     limits = options.plugin_timeout.seconds, nano_value(options.plugin_memory) // 10**9
     return {name: replace(each, limits=_limits(name, *limits)) for name, each in found.items()}
-
-
-def installed() -> dict[str, list[EntryPoint]]:
-    """The entry points by name, with Berth's bundled plugins last. Nothing is imported."""
-    by_name = defaultdict(list)
-    bundled = (EntryPoint(name, f"{module}:{name}", ENTRY_POINT_GROUP) for name, module in PLUGINS.items())
-    for each in (*entry_points(group=ENTRY_POINT_GROUP), *bundled):
-        by_name[each.name].append(each)
-    return dict(by_name)
 
 
 @cache

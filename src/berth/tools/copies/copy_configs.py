@@ -1,7 +1,7 @@
 """Loads the configuration of a copy of a cluster: the one that the user names, that of the source, or the default."""
 
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Sequence
+from itertools import chain
 from typing import Any
 
 from msgspec.structs import replace
@@ -37,18 +37,26 @@ def loadable_facts(rules: Rules, leader: Snapshot) -> tuple[Snapshot, Sequence[K
     Raises:
         ConfigError: the configuration is invalid for another reason.
     """
-    try:
-        return leader, _idle_scheduler(config_of_copy(rules, leader)).kinds
-    except ConfigError:
-        for reduced in without_missing_plugins(leader, rules.run_options()):
-            with suppress(ConfigError):  # if no variant is valid, the error of the real configuration is raised
-                return reduced, _idle_scheduler(config_of_copy(rules, reduced)).kinds
-        raise
+    facts = first_loadable(rules, chain([leader], without_missing_plugins(leader, rules.run_options())))
+    return facts, idle_scheduler(config_of_copy(rules, facts)).kinds
+
+
+def first_loadable(rules: Rules, variants: Iterable[Snapshot]) -> Snapshot:
+    """Return the first of the *variants* whose configuration is valid. Else raise the first one's `ConfigError`."""
+    errors = []
+    for each in variants:
+        try:
+            config_for(rules, each)
+        except ConfigError as error:
+            errors.append(error)
+        else:
+            return each
+    raise errors[0]
 
 
 def watched_by_plugins(rules: Rules) -> list[Kind[Any]]:
     configs = (load_config(rules.run_options(file)).provisional() for file in rules.config_files)
-    return [kind for each in configs for kind in _idle_scheduler(each).kinds]
+    return [kind for each in configs for kind in idle_scheduler(each).kinds]
 
 
 def config_for(rules: Rules, snapshot: Snapshot, file: str | None = None) -> EffectiveConfig:
@@ -66,7 +74,7 @@ def config_for(rules: Rules, snapshot: Snapshot, file: str | None = None) -> Eff
     loader = load_config(replace(options, feature_gates={**known, **options.feature_gates}), recorded)
     effective = loader.for_server(snapshot.version)
     try:
-        _idle_scheduler(effective)
+        idle_scheduler(effective)
     except ConfigError as error:
         raise loader.locate(error) from error
     return effective
@@ -109,7 +117,7 @@ def config_of_copy(rules: Rules, snapshot: Snapshot, file: str | None = None) ->
     return for_sources(effective, snapshot, rules.flags.emulated_version)
 
 
-def _idle_scheduler(effective: EffectiveConfig) -> Scheduler:
+def idle_scheduler(effective: EffectiveConfig) -> Scheduler:
     return Scheduler(effective.config, effective.features, registry=registry_of(effective))
 
 

@@ -1,5 +1,6 @@
 """What a command's flags say about its copy of a cluster. This module must not import the scheduler core."""
 
+from collections.abc import Callable, Sequence
 from typing import Final
 
 import msgspec
@@ -42,6 +43,7 @@ class CopyOptions(msgspec.Struct, frozen=True):
         sources: files, folders, ``-``, ``example`` and ``live``.
         at: a time in a recording, as the user has typed it.
         seed: replaces the seed of the sources.
+        parse_flags: reads arguments as `berth run` does, such as those in Berth's Deployment. Raises `InputError`.
     """
 
     sources: tuple[str, ...]
@@ -51,6 +53,7 @@ class CopyOptions(msgspec.Struct, frozen=True):
     limits: InputLimits
     at: str
     seed: int | None
+    parse_flags: Callable[[Sequence[str]], RunOptions]
 
     @property
     def is_about_leader(self) -> bool:

@@ -9,11 +9,13 @@ from msgspec.structs import replace
 
 from berth.core.cluster.stores.objects import Kind
 from berth.core.config.field_errors import ConfigError
+from berth.kube.discovery import server_version
 from berth.kube.errors import TransportError
 from berth.kube.session import ApiSession
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.copies.copy_configs import loadable_facts, watched_by_plugins
+from berth.tools.copies.installed_config import installed_facts
 from berth.tools.copies.options import LIVE, CopyOptions
 from berth.tools.explain.released_phrases import WITHOUT_LEADER
 from berth.tools.records.input_budget import InputBudget
@@ -22,6 +24,7 @@ from berth.tools.records.recording_files import is_recording
 from berth.tools.simulate.table_jobs import is_from_table
 from berth.tools.sources.example import is_example
 from berth.tools.sources.files import joined, read_example, read_source
+from berth.tools.sources.installations import installations_in, read_installation_objects
 from berth.tools.sources.leader import SYSTEM, NoLeaderError
 from berth.tools.sources.live import read_live
 from berth.tools.sources.metrics import with_pod_metrics
@@ -67,6 +70,8 @@ def read_sources(
     if options.at and not any(is_recording(Path(name)) for name in options.sources):
         raise InputError(f"--at {options.at}: want a recording among the sources")
     snapshot = joined(sources, budget.limits, lazy_running_pods=lazy_running_pods)
+    if snapshot.config is None and not options.rules.config_files and LIVE not in options.sources:
+        snapshot = _with_config_of_files(options, snapshot)
     if columns and not any(map(is_from_table, snapshot.objects)):
         raise InputError("--column: want a table of jobs or the output of sacct among the sources")
     return snapshot if options.seed is None else replace(snapshot, seed=options.seed)
@@ -80,6 +85,16 @@ def with_operators_warnings(options: CopyOptions, snapshot: Snapshot, namespace:
             return await with_warned_jobs(session, snapshot, namespace, name)
 
     return asyncio.run(read()) if LIVE in options.sources else snapshot
+
+
+def _with_config_of_files(options: CopyOptions, snapshot: Snapshot) -> Snapshot:
+    """Give the files' *snapshot* the configuration of the Berth whose Deployment and ConfigMap are among them."""
+    facts = installed_facts(options, snapshot.objects, snapshot.version)
+    snapshot = replace(snapshot, notes=(*snapshot.notes, *facts.notes))
+    if facts.config is None:
+        return snapshot
+    origin = f"{snapshot.origin}, for {facts.origin}"
+    return replace(snapshot, config=facts.config, gates=facts.gates, origin=origin, deployment=facts.deployment)
 
 
 async def _read_cluster(
@@ -104,25 +119,36 @@ async def _read_cluster(
     except TransportError as error:
         raise InputError(f"API server {session.server}: {error}") from error
     if facts.config is None:
-        return replace(listed, origin=listed.origin + facts.origin)
+        return replace(listed, origin=listed.origin + facts.origin, notes=(*facts.notes, *listed.notes))
     origin = f"{listed.origin}, for {facts.origin}"
     facts = replace(facts, events=listed.events, refused=listed.refused, skipped=listed.skipped, kueue=listed.kueue)
     facts = replace(facts, notes=(*facts.notes, *listed.notes), gaps=listed.gaps, running=listed.running)
-    facts = replace(facts, leader=facts.origin)
     return replace(facts, objects=listed.objects, now_s=listed.now_s, origin=origin, pasts=listed.pasts)
 
 
 async def _leaders_facts(options: CopyOptions, session: ApiSession) -> tuple[Snapshot, Sequence[Kind[Any]]]:
-    """Return the running Berth's configuration and watched kinds. If they are unknown, the origin says why."""
+    """Return the running Berth's configuration and watched kinds. The origin says why the leader was not used."""
     if options.rules.config_files:
         return Snapshot(), ()
     try:
         leader = await options.leader.find_for_copy(session)
         header = await leader.read("/dump?only=header", Header)
     except NoLeaderError as error:
-        return Snapshot(origin=options.leader.remark(error)), ()
+        facts, kinds = await _deployments_facts(options, session)
+        return replace(facts, origin=facts.origin + options.leader.remark(error)), kinds
     try:
-        return loadable_facts(options.rules, scheduler_facts(header, leader.name))
+        facts, kinds = loadable_facts(options.rules, scheduler_facts(header, leader.name))
     except ConfigError as error:
         reason = " ".join(str(error).split())
-    return Snapshot(origin=f" ({WITHOUT_LEADER}'s configuration, which may need --plugin-dir: {reason})"), ()
+        return Snapshot(origin=f" ({WITHOUT_LEADER}'s configuration, which may need --plugin-dir: {reason})"), ()
+    return replace(facts, leader=facts.origin), kinds
+
+
+async def _deployments_facts(options: CopyOptions, session: ApiSession) -> tuple[Snapshot, Sequence[Kind[Any]]]:
+    """Return the configuration and watched kinds that the chart's objects give, if the user may read them."""
+    namespace = options.leader.namespace
+    objects = await read_installation_objects(session, namespace)
+    if not any(installations_in(objects, namespace)):
+        return Snapshot(), ()
+    facts = installed_facts(options, objects, (await server_version(session)).release)
+    return (facts, ()) if facts.config is None else loadable_facts(options.rules, facts)

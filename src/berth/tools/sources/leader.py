@@ -21,7 +21,7 @@ from berth.kube.session import ApiSession
 from berth.kube.transport import HttpResponse
 
 SYSTEM: Final = "kube-system"
-_NAME: Final = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?")
+DNS_NAME: Final = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?")
 _TIMEOUT_S: Final = 15.0  # includes port forwarding; beyond this, listing from the API server is faster
 _DUMP_TIMEOUT_S: Final = 70.0  # a little longer than the minute after which the leader itself gives up
 _TOKEN_REUSE_S: Final = LIFETIME_S / 2  # leaves time for the slowest request
@@ -147,7 +147,7 @@ async def find_leader(session: ApiSession, namespace: str = SYSTEM, scheduler_na
         NoLeaderError: the Leases cannot be listed, or not exactly one leader matches.
         TransportError: the API server did not respond.
     """
-    if not _NAME.fullmatch(namespace):
+    if not DNS_NAME.fullmatch(namespace):
         raise NoLeaderError(f"--leader-namespace: {namespace!r} is not the name of a namespace")
     found = await _leaders(session, namespace, namespace)
     if not found and namespace != SYSTEM:  # where Berth replaces kube-scheduler, it uses kube-scheduler's Lease
@@ -174,11 +174,11 @@ async def _leaders(session: ApiSession, namespace: str, pod_namespace: str) -> l
     return [
         Leader(session, pod_namespace, contact, CallerAccount.of_lease(namespace, lease.metadata["name"]))
         for lease in leases
-        if (contact := _contact_of(lease))
+        if (contact := contact_of(lease))
     ]
 
 
-def _contact_of(lease: Lease) -> Contact | None:
+def contact_of(lease: Lease) -> Contact | None:
     """Return the connection details that Berth's leader has published in an annotation of *lease*.
 
     Return None if the annotation is missing, invalid or left by a previous holder, or if the host name is unsafe in a
@@ -188,7 +188,7 @@ def _contact_of(lease: Lease) -> Contact | None:
         contact = msgspec.json.decode(lease.metadata.get("annotations", {}).get(CONTACT_ANNOTATION, ""), type=Contact)
     except msgspec.DecodeError:
         return None
-    return contact if contact.holder == lease.spec.holder_identity and _NAME.fullmatch(_host_of(contact)) else None
+    return contact if contact.holder == lease.spec.holder_identity and DNS_NAME.fullmatch(_host_of(contact)) else None
 
 
 def _host_of(contact: Contact) -> str:

@@ -133,7 +133,7 @@ async def read_namespace(session: Api, namespace: str, pod_name: str = "", asked
         if not pod_name:
             raise forbidden
         path = f"{_path(kinds.POD, namespace)}/{quote(pod_name, safe='')}"
-        objects.append(trimmed(_decoded(await session.request("GET", path), path)))
+        objects.append(trimmed(decoded_body(await session.request("GET", path), path)))
     listed = {kind.plural for kind in _namespaced(wanted)} - {kind.plural for kind in denied}
     return Snapshot(
         _oldest_first(objects + await lists.owners(asked, objects, ())),
@@ -176,7 +176,7 @@ def _path(kind: Kind[Any], namespace: str) -> str:
     return replace(kind, namespace=quote(namespace, safe="")).watched_path
 
 
-def _decoded(body: bytes, path: str, decode: _Decode = decoded_response) -> JsonObject:
+def decoded_body(body: bytes, path: str, decode: _Decode = decoded_response) -> JsonObject:
     try:
         return decode(body)
     except msgspec.MsgspecError as error:
@@ -315,7 +315,7 @@ class _Lists:
         query["limit"] = str(_PAGE)
         while query.get("continue") != "":
             async with self._semaphore:
-                page = _decoded(await self._session.request("GET", f"{path}?{urlencode(query)}"), path, decode)
+                page = decoded_body(await self._session.request("GET", f"{path}?{urlencode(query)}"), path, decode)
             head = {"apiVersion": kind.group_version, "kind": page.get("kind", "").removesuffix("List")}
             if plural_of(head) != kind.plural:
                 head["plural"] = kind.plural
