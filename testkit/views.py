@@ -4,7 +4,10 @@ from msgspec.structs import replace
 
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.answers.cluster_copy_answers import CopyAnswers
-from berth.tools.explain.explanation import explain
+from berth.tools.explain.cause_sentences import explanation_of
+from berth.tools.explain.diagnosis import with_remedies
+from berth.tools.explain.explanation import diagnose, explain
+from berth.tools.explain.remedy import SearchSummary
 from berth.tools.records.capture import capture
 from berth.tools.records.dumps import dump_lines
 from berth.tools.records.point_in_time import moment_of
@@ -13,6 +16,11 @@ from berth.tools.remedies.search import SearchOptions
 from berth.tools.sources.recorded import snapshot_of
 
 _OF_A_TENANT = ("Pod", "Job")
+
+
+def explain_with(dry_runs, pod, remedies=(), **options):
+    """Explain a pod as the leader does, with given *remedies*."""
+    return explanation_of(with_remedies(diagnose(dry_runs, pod, **options), tuple(remedies), SearchSummary()))
 
 
 def lines_of_dump(world):

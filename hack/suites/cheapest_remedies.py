@@ -25,7 +25,7 @@ def compare(seed: int, depth: int, features: Collection[str] = ()) -> tuple[str,
     world = world_from(facts)
     options = SearchOptions(prices=prices, depth=depth, show_all=True)  # else a long search may end at a dearer remedy
     remedies, searched = find_remedies(world, world.waiting()[0], options, lambda: 0)
-    if not searched:
+    if not searched.text:
         return "", ""
     first = remedies[0].kind if remedies else "none"
     printed = [(each.kind if index else "", each.price, each.text) for index, each in enumerate(remedies)]

@@ -69,7 +69,7 @@ class InProcessLeader:
                 next(steps)
         except StopIteration as end:
             source = f"rules of {self._world.effective.row.minor}, its own configuration"
-            return msgspec.structs.replace(end.value, source=source)
+            return query_pages.explanation_of(msgspec.structs.replace(end.value, source=source))
 
 
 def scheduled_cluster() -> SimulatedCluster:

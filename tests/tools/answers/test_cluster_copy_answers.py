@@ -17,6 +17,7 @@ from berth.cli.commands.explain import explain
 from berth.cli.main import main
 from berth.core.plugins.volume_binding.plugin import REASONS
 from berth.testing import an_object
+from berth.tools.explain.remedy import SearchSummary
 from berth.tools.sources.files import joined
 from berth.tools.sources.leader import NotInstalledError
 
@@ -330,9 +331,9 @@ def test_a_terminal_gets_the_cause_before_the_search(tmp_path, monkeypatch, caps
 
     def search(*_args):
         shown.append(capsys.readouterr())
-        return (), ""
+        return (), SearchSummary()
 
-    monkeypatch.setattr("berth.tools.answers.cluster_copy_answers.find_remedies", search)
+    monkeypatch.setattr("berth.tools.answers.procedure.find_remedies", search)
     monkeypatch.setattr("sys.stderr.isatty", lambda: True)
     monkeypatch.setattr("berth.cli.terminal.status_line._QUIET_S", 0)
     monkeypatch.setenv("TERM", "xterm")
@@ -379,7 +380,7 @@ def test_a_workload_is_not_told_the_refusal_of_another(tmp_path, capsys):
 def test_the_collector_rests_only_until_the_copy_is_loaded(tmp_path, monkeypatch, file):
     seen = []
     monkeypatch.setattr(
-        "berth.tools.answers.cluster_copy_answers.find_remedies", lambda *_: seen.append(gc.isenabled()) or ((), "")
+        "berth.tools.answers.procedure.find_remedies", lambda *_: seen.append(gc.isenabled()) or ((), SearchSummary())
     )
     monkeypatch.setattr(
         "berth.tools.answers.question.joined",

@@ -6,8 +6,8 @@ from testkit.worlds import world_of
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.tools.explain.document import Explanation
-from berth.tools.explain.explanation import explain
-from berth.tools.explain.overview import overview
+from berth.tools.explain.explanation import diagnose
+from berth.tools.explain.overview import group_by_cause
 
 GROUPS = BuiltInGroups()
 
@@ -19,10 +19,10 @@ def grouped(*objects: JsonObject) -> tuple[dict[str, int], int]:
 
     def explain_one(pod: Pod) -> Explanation:
         asked.append(pod)
-        return explain(dry_runs, pod)
+        return diagnose(dry_runs, pod)
 
-    found = overview(dry_runs, dry_runs.waiting(), explain_one)
-    return {each.example.because.kind: len(each.pods) for each in found.causes}, len(asked)
+    found = group_by_cause(dry_runs, dry_runs.waiting(), explain_one)
+    return {each.example.because.kind: len(each.pods) for each in found}, len(asked)
 
 
 def test_equal_pods_and_the_members_of_a_gang_are_explained_once() -> None:

@@ -3,8 +3,9 @@ from importlib.resources import files
 
 import pytest
 
-from berth.tools.explain.cause_sentences import with_finding
-from berth.tools.explain.document import VERSION, Because, Explanation, Finding
+from berth.tools.explain.cause_sentences import explanation_of
+from berth.tools.explain.diagnosis import Diagnosis
+from berth.tools.explain.document import Because, Finding
 from berth.tools.explain.standard_terms import STANDARD_TERMS, in_standard_terms
 from berth.tools.reports.explanation_text import explanation_text
 
@@ -23,7 +24,7 @@ def test_the_web_page_uses_the_same_terms():
     ],
 )
 def test_each_cause_has_its_own_line(clause, lines):
-    found = with_finding(Explanation(VERSION, "a/p", "waiting", "", "", Because("full")), Finding(clause, "wait"))
+    found = explanation_of(Diagnosis("a/p", "waiting", Because("full"), finding=Finding(clause, "wait")))
     assert explanation_text(found).partition("\n\n")[0].splitlines() == lines
 
 

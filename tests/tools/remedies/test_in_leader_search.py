@@ -23,7 +23,7 @@ def _remedies(
 
 
 @pytest.mark.parametrize(
-    ("sees_nodes", "wanted"), [(True, {"request": "a", "toleration": "b"}), (False, {"request": "a"})]
+    ("sees_nodes", "wanted"), [(True, {"request": "a", "toleration": "b"}), (False, {"request": ""})]
 )
 def test_taints_of_nodes_need_the_right_to_see_them(sees_nodes: bool, wanted: dict[str, str]) -> None:
     world = world_of(a_node("a"), a_node("b", cpu="8", taints=[a_taint("secret")]), a_pod("p", cpu="5"))

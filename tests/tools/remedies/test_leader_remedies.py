@@ -1,10 +1,11 @@
 import msgspec
 import pytest
 from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.views import explain_with
 from testkit.worlds import world_of
 
+from berth.tools.explain.diagnosis import diagnosis_in
 from berth.tools.explain.document import Explanation
-from berth.tools.explain.explanation import explain
 from berth.tools.remedies.in_leader_search import own_remedies
 from berth.tools.remedies.leader_remedies import for_own_workload
 
@@ -24,8 +25,8 @@ def answer_of_leader(world):
         while True:
             next(steps)
     except StopIteration as end:
-        found = explain(dry_runs, pod, remedies=end.value[0])
-    return msgspec.json.decode(msgspec.json.encode(found), type=Explanation)
+        found = explain_with(dry_runs, pod, remedies=end.value[0])
+    return diagnosis_in(msgspec.json.decode(msgspec.json.encode(found), type=Explanation))
 
 
 def patch_in(command):

@@ -3,7 +3,7 @@
 import pytest
 
 from berth.tools.explain.remedy import Remedy
-from berth.tools.remedies.queue_position import adds_resources, with_reservation_warning
+from berth.tools.remedies.queue_position import with_reservation_warning
 
 LOSES = "as a new job, it loses its place in the queue"
 WAITS = "it may then wait its turn, because resources are reserved for another job"
@@ -28,5 +28,5 @@ def test_warnings(kind, who, has_place, is_blocked, warnings):
 
 
 def test_a_combined_remedy_adds_resources_only_if_each_part_does():
-    assert adds_resources(Remedy("node+limit", 1, "", ""))
-    assert not adds_resources(Remedy("node+request", 1, "", ""))
+    assert Remedy("node+limit", 1, "", "").adds_resources
+    assert not Remedy("node+request", 1, "", "").adds_resources

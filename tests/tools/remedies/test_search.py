@@ -17,7 +17,8 @@ from berth.v1 import Plugin
 
 
 def _search(world: SimulatedCluster, **options: Any) -> tuple[tuple[Remedy, ...], str]:
-    return find_remedies(world, world.waiting()[-1], SearchOptions(**options), lambda: 0)
+    remedies, summary = find_remedies(world, world.waiting()[-1], SearchOptions(**options), lambda: 0)
+    return remedies, summary.text
 
 
 def _texts(world: SimulatedCluster, **options: Any) -> list[str]:
@@ -148,8 +149,8 @@ def test_a_search_that_runs_out_of_time_says_so_and_keeps_its_results() -> None:
     world = six_nodes()
     remedies, searched = find_remedies(world, world.waiting()[0], SearchOptions(time_s=60), count().__next__)
     assert "request" in [each.kind for each in remedies]
-    assert searched.startswith("Tried within 60 s: ")
-    assert searched.endswith(" % of the single changes.")
+    assert searched.caveats.startswith("Tried within 60 s: ")
+    assert searched.caveats.endswith(" % of the single changes.")
 
 
 @pytest.mark.slow

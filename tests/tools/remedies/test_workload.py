@@ -12,7 +12,9 @@ from testkit.worlds import a_workload, ended, world_of
 
 from berth.api.json_objects import replaced
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.explanation import explain
+from berth.tools.explain.cause_sentences import explanation_of
+from berth.tools.explain.diagnosis import with_remedies
+from berth.tools.explain.explanation import diagnose, explain
 from berth.tools.remedies.search import SearchOptions, find_remedies
 from berth.tools.remedies.verification import Verifier
 from berth.tools.reports.explanation_text import explanation_text
@@ -46,7 +48,7 @@ def test_a_remedy_that_leaves_pods_waiting_comes_after_those_that_do_not():
 def test_the_table_says_how_many_pods_a_remedy_places_and_what_a_price_is():
     world = ended(a_node("a"), a_workload("Deployment", "p", replicas=2, pod={"schedulerName": "x"}))
     remedies, searched = remedies_in(world, depth=1)
-    found = explain(world.scheduler.dry_runs(), world.waiting()[0], remedies=remedies, searched=searched)
+    found = explanation_of(with_remedies(diagnose(world.scheduler.dry_runs(), world.waiting()[0]), remedies, searched))
     assert "[you; places 2 of 2;" in explanation_text(found, wide=True)
     assert "price" not in explanation_text(found)
     assert "A price has no unit" in explanation_text(found, wide=True)
@@ -130,7 +132,7 @@ def test_the_deadline_interrupts_a_verification():
     world = ended(a_node("a"), a_workload("Deployment", "p", cpu="1m", replicas=40, pod={"schedulerName": "x"}))
     looks = count()
     remedies, searched = find_remedies(world, world.waiting()[0], SearchOptions(time_s=40), looks.__next__)
-    assert (remedies, searched[:18]) == ((), "Tried within 40 s:")
+    assert (remedies, searched.text[:18]) == ((), "Tried within 40 s:")
     assert next(looks) < 60
 
 
@@ -139,7 +141,7 @@ def test_a_rollout_that_is_not_simulated_is_named():
     world = ended(a_node("a"), a_workload("Deployment", "p", cpu="1m", replicas=51, pod={"schedulerName": "x"}))
     remedies, searched = remedies_in(world, depth=1)
     assert (remedies[0].places, remedies[0].of) == (51, 51)
-    assert "The rollout is too large to simulate" in searched
+    assert "The rollout is too large to simulate" in searched.caveats
 
 
 def counted_calls(monkeypatch, name):
@@ -200,4 +202,4 @@ def test_a_failed_search_for_one_remedy_costs_only_that_remedy(monkeypatch):
     monkeypatch.setattr("berth.tools.remedies.commands._replacement", broken)
     remedies, sentences = remedies_in(ended(a_node("a", cpu="4"), a_pod("p", cpu="5")), depth=1)
     assert [remedy.kind for remedy in remedies] == ["node"]
-    assert "The search for a change of the kind request failed (KeyError: 'resources')." in sentences
+    assert "The search for a change of the kind request failed (KeyError: 'resources')." in sentences.caveats

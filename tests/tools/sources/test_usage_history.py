@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from testkit.fakes.scripted_api import ScriptedApi
 from testkit.live.pod_groups import VolcanoGroups
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_profile
+from testkit.views import explain_with
 from testkit.worlds import world_of
 
 from berth.api.json_objects import merge_patch
@@ -18,7 +19,6 @@ from berth.kube.errors import ForbiddenError
 from berth.kube.usage_history_configmap import filled
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import DEFAULT_NOW_S, Snapshot
-from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import SEES_ALL, Viewer
 from berth.tools.records.capture import capture
 from berth.tools.records.dumps import dump_lines
@@ -77,7 +77,7 @@ def waiting_teams(*, in_one_queue):
 def test_an_explanation_names_the_team_scheduled_first_and_the_historical_usage_of_both(in_one_queue, viewer, text):
     world = waiting_teams(in_one_queue=in_one_queue)
     dry_runs = world.scheduler.dry_runs()
-    found = explain(dry_runs, world.pod("default/p"), viewer=viewer, turns=dry_runs.ranked_queues())
+    found = explain_with(dry_runs, world.pod("default/p"), viewer=viewer, turns=dry_runs.ranked_queues())
     assert found.quota.order.endswith(text)
 
 

@@ -106,7 +106,7 @@ class LeaderSite:
             told = asyncio.run(self._read(f"pod?{urlencode(query)}", PodAnswer))
             reply = ask_leader(options, named)
             found = explain_live(
-                options, named, reply, lambda each: answers_on(options.rules, each, self._search).about_one(named)
+                options, named, reply, lambda each: answers_on(options.rules, each, self._search).diagnosis_of(named)
             )
             return pod_answer(found, told.use)
 

@@ -45,7 +45,7 @@ def answers_on(
     source = snapshot.origin if "nodes" in snapshot.refused else source
     answers = CopyAnswers(world, source, search, snapshot.decisions, show_cause)
     if snapshot.decisions and snapshot.decisions[-1].at_s == snapshot.now_s and not rules.are_given:
-        answers.just_bound = snapshot.decisions[-1].pod
+        answers.procedure.just_bound = snapshot.decisions[-1].pod
     return answers
 
 

@@ -7,12 +7,12 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.answers.pod_arguments import known_owners
 from berth.tools.answers.pod_names import Named
 from berth.tools.explain.cause_sentences import IDS
-from berth.tools.explain.document import Explanation
+from berth.tools.explain.diagnosis import Diagnosis
 from berth.tools.explain.messages.events import Events
 from berth.tools.explain.messages.evicted import PREEMPTED, being_evicted, evicted
 
 
-def past_evictions(world: SimulatedCluster, namespace: str) -> dict[str, Explanation]:
+def past_evictions(world: SimulatedCluster, namespace: str) -> dict[str, Diagnosis]:
     """Explain the evictions that events report in a namespace, by the pod's name, the newest first."""
     stored = [each for each in world.source.events if each.get("reason") == PREEMPTED]
     events = Events(stored)
@@ -33,12 +33,12 @@ def past_evictions(world: SimulatedCluster, namespace: str) -> dict[str, Explana
     }
 
 
-def terminating_victims(world: SimulatedCluster, keys: Collection[str], events: Events) -> list[Explanation]:
+def terminating_victims(world: SimulatedCluster, keys: Collection[str], events: Events) -> list[Diagnosis]:
     pods = (each.info.pod for each in world.cluster.placed_pods() if each.info.key in keys)
     return list(filter(None, (being_evicted(pod, events) for pod in pods)))
 
 
-def past_victims(world: SimulatedCluster, named: Named) -> list[Explanation]:
+def past_victims(world: SimulatedCluster, named: Named) -> list[Diagnosis]:
     """Explain a workload's past evictions.
 
     Events name no owner, so a pod is attributed to the workload whose name is the longest prefix of the pod's name.

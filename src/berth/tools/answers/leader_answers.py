@@ -22,19 +22,21 @@ from berth.tools.answers.single_namespace_source import read_own_namespace
 from berth.tools.copies.copy_configs import config_of_copy
 from berth.tools.copies.options import CopyOptions
 from berth.tools.copies.reading import read_sources
+from berth.tools.explain.cause_kinds import may_pass
+from berth.tools.explain.cause_sentences import explanation_of
+from berth.tools.explain.diagnosis import Diagnosis, diagnosis_in, with_limits
 from berth.tools.explain.document import (
-    CHANGES_NOT_TESTED,
     HELD_ROOM,
     KEPT_ROOM,
-    NOT_TRIED,
     TURN,
     Explanation,
     Overview,
+    PodFacts,
 )
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.component_messages import ComponentMessages
 from berth.tools.explain.messages.restart_loops import may_be_restarting
-from berth.tools.explain.released_phrases import explains_missing_leader, origin_in, waits_for_kubelet
+from berth.tools.explain.released_phrases import explains_missing_leader
 from berth.tools.explain.workloads.restarting_jobs import RestartingJobs
 from berth.tools.remedies.leader_remedies import for_own_workload
 from berth.tools.sources.leader import NoLeaderError, NotInstalledError
@@ -47,7 +49,7 @@ _MOST_ASKED: Final = 5  # causes in one command; each costs a connection to the 
 
 
 def explain_live(
-    options: CopyOptions, named: Named, reply: LeaderReply, on_copy: Callable[[Snapshot], Explanation]
+    options: CopyOptions, named: Named, reply: LeaderReply, on_copy: Callable[[Snapshot], Diagnosis]
 ) -> Explanation:
     """Complete the leader's *reply*, or else use the API server's lists, with the reason in the source line.
 
@@ -55,14 +57,21 @@ def explain_live(
         InputError: neither the leader nor the lists give an answer.
     """
     options = reply.narrowed(options)
-    reported = reply.explanation
-    if isinstance(reported, NoLeaderError):
-        return _from_lists(options, named, on_copy, reported)
+    if isinstance(reply.explanation, NoLeaderError):
+        return explanation_of(_from_lists(options, named, on_copy, reply.explanation))
+    return explanation_of(_from_leader(options, named, diagnosis_in(reply.explanation), reply.pod, on_copy))
+
+
+def _from_leader(
+    options: CopyOptions, named: Named, reported: Diagnosis, pod: Pod | None, on_copy: Callable[[Snapshot], Diagnosis]
+) -> Diagnosis:
     if reported.because.kind in _SET_ASIDE:  # a copy lacks the reservation, so its remedies would be wrong
         return _with_quotes(options, named, reported)
-    if reported.state != "waiting" and NOT_TRIED not in reported.limits:
-        is_starting = reported.state == "binding" or waits_for_kubelet(reported)
-        needs_status = is_starting or (reply.pod and may_be_restarting(reply.pod, time.time()))
+    if reported.state != "waiting" and not reported.is_untried:
+        is_starting = reported.state == "binding" or (
+            reported.state == "bound" and pod and pod.status.phase == "Pending"
+        )
+        needs_status = is_starting or (pod and may_be_restarting(pod, time.time()))
         return _with_quotes(options, named, reported) if needs_status else reported
     try:
         snapshot = read_sources(options, lazy_running_pods=True, asked=Id(*named), with_metrics=True)
@@ -84,14 +93,14 @@ def with_leaders_causes(options: CopyOptions, found: Overview) -> Overview:
         if isinstance(reported := reply.explanation, NoLeaderError):
             remark = "" if explains_missing_leader(found.source) else reply.narrowed(options).leader.remark(reported)
             return replace(found, causes=tuple(causes), source=found.source + remark)
-        if reported.state in ("waiting", "fits") and NOT_TRIED not in reported.limits and not agrees(copied, reported):
-            limits = *reported.limits, f"This cause is from {origin_in(reported.source)}."
+        if reported.state in ("waiting", "fits") and not reported.is_untried and not agrees(copied, reported):
+            limits = *reported.limits, f"This cause is from the leader {reply.leader_name}."
             causes[index] = replace(causes[index], example=replace(reported, quotes=copied.quotes, limits=limits))
     return replace(found, causes=tuple(causes))
 
 
-def _combined(options: CopyOptions, named: Named, reported: Explanation, copied: Explanation) -> Explanation:
-    if NOT_TRIED in reported.limits:
+def _combined(options: CopyOptions, named: Named, reported: Diagnosis, copied: Diagnosis) -> Diagnosis:
+    if reported.is_untried:
         return replace(copied, queue=reported.queue)
     if not agrees(copied, reported):
         return _with_own_remedies(options, named, reported, "a simulation disagrees with the leader")
@@ -101,7 +110,7 @@ def _combined(options: CopyOptions, named: Named, reported: Explanation, copied:
     return replace(copied, message=reported.message, source=source)
 
 
-def agrees(copied: Explanation, reported: Explanation) -> bool:
+def agrees[T: (Diagnosis, Explanation)](copied: T, reported: T) -> bool:
     """Return True if the explanation from the copy matches the leader's explanation, *reported*.
 
     For a member of a group, causes or verdicts are compared instead of messages. Its message depends on the order of
@@ -117,13 +126,13 @@ def agrees(copied: Explanation, reported: Explanation) -> bool:
     )
 
 
-def _verdicts(found: Explanation) -> list[tuple[int, list[tuple[str, ...]]]]:
+def _verdicts(found: PodFacts) -> list[tuple[int, list[tuple[str, ...]]]]:
     return sorted((kind.count, [each.reasons for each in kind.no]) for kind in found.nodes)
 
 
 def _from_lists(
-    options: CopyOptions, named: Named, on_copy: Callable[[Snapshot], Explanation], no_leader: NoLeaderError
-) -> Explanation:
+    options: CopyOptions, named: Named, on_copy: Callable[[Snapshot], Diagnosis], no_leader: NoLeaderError
+) -> Diagnosis:
     reason = options.leader.remark(no_leader)
     try:
         snapshot = read_sources(options, lazy_running_pods=True, asked=Id(*named), with_metrics=True)
@@ -140,7 +149,7 @@ def _from_lists(
     return on_copy(replace(snapshot, origin=snapshot.origin + reason) if snapshot.leader else snapshot)
 
 
-def _about_placeholders(options: CopyOptions, named: Named) -> Explanation | None:
+def _about_placeholders(options: CopyOptions, named: Named) -> Diagnosis | None:
     """Ask Berth about a pod of another scheduler, and return the answer only if Berth's placeholders block the pod.
 
     A user who reads only one namespace cannot see the placeholders. For other causes, the pod's status says more.
@@ -150,24 +159,26 @@ def _about_placeholders(options: CopyOptions, named: Named) -> Explanation | Non
         reported, NoLeaderError
     ):  # no Berth needs to run, and the answer says that only one namespace was read
         return None
-    return reported if reported.because.kind == KEPT_ROOM else None
+    return diagnosis_in(reported) if reported.because.kind == KEPT_ROOM else None
 
 
-def _with_own_remedies(options: CopyOptions, named: Named, reported: Explanation, no_copy: str) -> Explanation:
-    limits = [f"{CHANGES_NOT_TESTED}{no_copy}."]
-    if isinstance(searched := ask_leader(options, named, "?repairs").explanation, NoLeaderError):
-        limits.append(f"The leader searched for no remedies: {searched}.")
-    else:
-        reported = searched
-    return _with_quotes(options, named, replace(reported, limits=(*reported.limits, *limits)))
+def _with_own_remedies(options: CopyOptions, named: Named, reported: Diagnosis, no_copy: str) -> Diagnosis:
+    searched = ask_leader(options, named, "?repairs").explanation
+    found = reported if isinstance(searched, NoLeaderError) else diagnosis_in(searched)
+    # The extent of the search is of no interest to a job that only waits for resources.
+    is_queued = bool(found.quota or found.group) and may_pass(found.because)
+    found = with_limits(found, f"Changes to the cluster were not tested: {no_copy}.", are_routine=is_queued)
+    if isinstance(searched, NoLeaderError):
+        found = with_limits(found, f"The leader searched for no remedies: {searched}.")
+    return _with_quotes(options, named, found)
 
 
-def _with_quotes(options: CopyOptions, named: Named, reported: Explanation) -> Explanation:
+def _with_quotes(options: CopyOptions, named: Named, reported: Diagnosis) -> Diagnosis:
     """Add what the leader does not keep, from the pod's namespace: events, container statuses and pod templates."""
     try:
         snapshot = read_own_namespace(options.connection, named.namespace, named.name)
     except (InputError, KubeError) as error:
-        return replace(reported, limits=(*reported.limits, f"Its events were not read: {error}."))
+        return with_limits(reported, f"Its events were not read: {error}.")
     objects = {id_of(each["kind"], each): each for each in snapshot.objects}
     if Id(*named) not in objects:
         return reported

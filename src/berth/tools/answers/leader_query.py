@@ -24,6 +24,7 @@ class LeaderReply(NamedTuple):
 
     explanation: Explanation | NoLeaderError
     pod: Pod | None
+    leader_name: str = ""
 
     def narrowed(self, options: CopyOptions) -> CopyOptions:
         """Return the *options* with the leader of the pod's own scheduler, so that a copy gets that leader's rules."""
@@ -60,4 +61,4 @@ async def _ask(options: CopyOptions, named: Named, query: str, *, is_beside: boo
     if reported.version != VERSION:
         mismatch = f"{leader.name} answers in version {reported.version}, and this release reads {VERSION}"
         return LeaderReply(NoLeaderError(mismatch), pod)
-    return LeaderReply(replace(reported, source=f"the leader {leader.name}; {reported.source}"), pod)
+    return LeaderReply(replace(reported, source=f"the leader {leader.name}; {reported.source}"), pod, leader.name)

@@ -54,7 +54,9 @@ class Progress(NamedTuple):
 def answer_with_leader(question: Question, options: CopyOptions, reply: LeaderReply, progress: Progress) -> Explanation:
     """Complete the leader's *reply* about the one pod of the question."""
     (named,) = question.names
-    return explain_live(options, named, reply, lambda it: _load_copy(question, options, it, progress).about_one(named))
+    return explain_live(
+        options, named, reply, lambda it: _load_copy(question, options, it, progress).diagnosis_of(named)
+    )
 
 
 def answer_on_copy(

@@ -9,16 +9,19 @@ simulation). Only the leader knows the real scheduling queue and reservations. T
 
 Read the modules in this order:
 
-1. `document` defines the result, `Explanation`, and `explanation.explain` builds it.
-2. `nodes` finds the nodes that come closest to fitting the pod, and describes each rejection as an `Obstacle`: a cause
+1. `document` defines the result, `Explanation`, and `diagnosis` the form that an answer has until its last step.
+2. `explanation.diagnose` makes the dry run, and `pods` interprets it by the pod's state.
+3. `nodes` finds the nodes that come closest to fitting the pod, and describes each rejection as an `Obstacle`: a cause
    with advice. It builds on `facts`.
-3. `batch` finds the causes of gangs and quotas, and `cause_order` ranks all causes.
-4. `cause_sentences` turns the main cause, a `Finding`, into sentences.
+4. `batch` finds the causes of gangs and quotas, and `cause_order` ranks all causes.
 5. `messages` adds what kubelets, provisioners, autoscalers and Kueue report.
-6. `overview` covers many pods, and `workloads` those that do not exist.
+6. `recommendation` chooses the advice, and `cause_sentences` writes the `Explanation`.
+7. `overview` covers many pods, and `workloads` those that do not exist.
+
+`berth.tools.answers.procedure` lists the steps of a complete answer.
 
 A step passes facts to the next one in fields, such as those of `Obstacle`, and asks for another wording with a
-parameter, such as `formatting.NodeWords`. `released_phrases` reads the facts that an `Explanation` has only as text.
+parameter, such as `formatting.NodeWords`.
 
 The package does no I/O, and undoes its temporary changes to the cache. Scheduling pauses while the leader explains a
 pod, so large scans have limits. `formatting.Viewer` redacts the names that a user lacks permission to see.

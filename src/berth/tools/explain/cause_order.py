@@ -16,25 +16,28 @@ from msgspec.structs import replace
 
 from berth.core.cluster.reservations.message_formatting import time_text
 from berth.tools.explain.cause_kinds import may_pass
-from berth.tools.explain.cause_sentences import with_finding
-from berth.tools.explain.document import Explanation, Finding
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+    with_finding,
+)
+from berth.tools.explain.document import Finding
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.standard_terms import in_standard_terms
 
 
 def ranked(
-    found: Explanation,
+    found: Diagnosis,
     *,
     mistake: Obstacle | None = None,
     leader_cause: Obstacle | None = None,
     place: Obstacle | None = None,
-) -> Explanation:
-    """Merge further causes into the explanation *found*, and put the most useful cause first.
+) -> Diagnosis:
+    """Merge further causes into the diagnosis *found*, and put the most useful cause first.
 
     If the cause in *found* is already a mistake in the job's spec, *found* is returned unchanged.
 
     Args:
-        found: the explanation so far, usually based on the Filter results.
+        found: the diagnosis so far, usually based on the Filter results.
         mistake: an error in the job's spec that would block the job even on empty nodes. It becomes the main cause, and
             the previous cause becomes a detail.
         leader_cause: a cause that only the running scheduler knows, such as a reservation for another job. It replaces
@@ -71,4 +74,5 @@ def finding_of(obstacle: Obstacle) -> Finding:
         node=obstacle.node,
         is_settled=obstacle.is_settled or bool(wait_until),
         wait_until=wait_until,
+        blames=obstacle.blames,
     )

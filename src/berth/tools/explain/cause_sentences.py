@@ -1,18 +1,13 @@
-"""Generates an explanation's sentences from its structured cause, the `Finding`, and compares causes.
-
-Other modules edit the finding and call `with_finding`, so that `summary`, `cause` and `remedy` stay consistent.
-"""
+"""Writes the `Explanation` for a `Diagnosis`, which is the last step of every answer, and compares causes."""
 
 import re
 from collections.abc import Hashable
 from typing import Final
 
-from msgspec.structs import replace
-
-from berth.api.requests import is_extended
-from berth.tools.explain.document import Because, Explanation, Finding, SharedCause
+from berth.tools.explain.diagnosis import Diagnosis, facts_of
+from berth.tools.explain.document import VERSION, Because, Explanation, Finding
 from berth.tools.explain.formatting import quoted, sentence
-from berth.tools.explain.remedy import HARMLESS, Remedy
+from berth.tools.explain.recommendation import recommendation
 
 NOT_STARTED: Final = "not-started"
 FOR_KUEUE: Final = "waits for Kueue"
@@ -21,22 +16,36 @@ IDS: Final = re.compile(r"(?:pvc-)?\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}
 _REPLICA: Final = re.compile(r"-(\d+|[b-df-hj-np-tv-xz24-9]{5})$")  # an index, or a suffix that Kubernetes generates
 
 
-def with_finding(found: Explanation, finding: Finding, because: Because | None = None) -> Explanation:
-    """Set the explanation's main cause, and regenerate its `summary`, `cause` and `remedy`."""
-    found = replace(found, finding=finding, because=because or found.because)
-    remedy = f"{'what helps' if finding.is_tried else 'next step'}: {finding.advice}"
-    more = "".join(f" {text}" for text in evidence_of(finding))
-    summary = f"{headline(found.pod.partition('/')[2], finding).removesuffix('.')}; {remedy}.{more}"
-    return replace(found, summary=summary, cause=first_sentence(found) + more, remedy=sentence(remedy))
+def explanation_of(found: Diagnosis) -> Explanation:
+    """Choose the recommendation, and write the sentences."""
+    name = found.pod.partition("/")[2]
+    finding = recommendation(found)
+    summary = f"{name} {found.predicate}"
+    remedy = ""
+    if finding:
+        advice = f"{'what helps' if finding.is_tried else 'next step'}: {finding.advice}"
+        summary = " ".join((f"{headline(name, finding).removesuffix('.')}; {advice}.", *evidence_of(finding)))
+        remedy = sentence(advice)
+    facts = {**facts_of(found), "finding": finding}
+    return Explanation(VERSION, found.pod, found.state, summary, cause_text(found), found.because, remedy, **facts)
+
+
+def cause_text(found: Diagnosis) -> str:
+    """Return the main cause and its supporting details as sentences, without the pod's name."""
+    if found.finding is None:
+        return f"It {found.predicate}"
+    return " ".join((_cause_sentence(found.finding, found.because), *evidence_of(found.finding)))
 
 
 def first_sentence(found: Explanation) -> str:
     """Return the main cause as a sentence, without the pod's name or the supporting details."""
-    if (finding := found.finding) is None:
-        return found.cause
+    return _cause_sentence(found.finding, found.because) if found.finding else found.cause
+
+
+def _cause_sentence(finding: Finding, because: Because) -> str:
     if finding.lead == FOR_KUEUE:
         return f"Kueue holds it back: {finding.clause}."
-    lead = "is bound, but has not started" if found.because.kind == NOT_STARTED else finding.lead
+    lead = "is bound, but has not started" if because.kind == NOT_STARTED else finding.lead
     return sentence(finding.clause if lead == "waits" else f"it {lead}: {finding.clause}")
 
 
@@ -56,66 +65,19 @@ def evidence_of(finding: Finding) -> list[str]:
     return [*map(sentence, finding.evidence), *message]
 
 
-def with_advice(found: Explanation, advice: str, *, is_tried: bool = False, command: str = "") -> Explanation:
-    if found.finding is None:
-        return found
-    return with_finding(found, replace(found.finding, advice=advice, is_tried=is_tried, command=command, wait_until=""))
-
-
-def shrinks_oversized_pod(because: Because, remedy: Remedy) -> bool:
-    """Return True if the remedy only lowers the requests of a pod that exceeds every node to about a node's size.
-
-    Fewer devices do not count. Nor does a request of less than half a node: if three replicas of 9 CPU must shrink to
-    1.3 CPU to share a node of 4, the cluster lacks capacity.
-    """
-    if because.kind != "too-large" or remedy.kinds != {"request"}:
-        return False
-    amounts = {each["resource"]: each["to"] for each in remedy.changes}
-    return not any(map(is_extended, amounts)) and 2 * amounts.get(because.resource, 0) >= (because.largest or 0)
-
-
-def with_remedy(found: Explanation) -> Explanation:
-    """Return the explanation with its recommendation set to the best available remedy.
-
-    The candidates are the first remedy that a simulation has verified, and `usual_fix`, an unverified fix for a
-    well-known problem. The usual fix is chosen only if it has `is_first`, and the verified remedy is not a harmless one
-    such as waiting.
-
-    The verified remedy is passed over if it is risky (see `Remedy.may_be_remedy`), or if the pod waits for a preemption
-    or belongs to another scheduler. If neither candidate is chosen, the explanation keeps its advice. It also keeps
-    the advice to wait for an obstacle that ends soon.
-    """
-    if found.finding and found.finding.wait_until:
-        return found
-    allows_remedy = not found.because.is_any("preemption", "other-scheduler")
-    first = found.remedies[0] if found.remedies and allows_remedy else None
-    best = first if first and (first.may_be_remedy or shrinks_oversized_pod(found.because, first)) else None
-    usual = found.usual_fix
-    is_best_harmless = best and best.is_single(*HARMLESS)
-    if usual and usual.is_first and not is_best_harmless:
-        return with_advice(found, usual.text, command=usual.command)
-    return with_advice(found, best.text, is_tried=True) if best else found
-
-
-def with_evidence(found: Explanation, clause: str) -> Explanation:
-    if found.finding is None or not clause or clause in found.finding.evidence:
-        return found
-    return with_finding(found, replace(found.finding, evidence=(*found.finding.evidence, clause)))
-
-
-def cause_key(found: Explanation) -> Hashable:
+def cause_key(found: Diagnosis) -> Hashable:
     """Return a key by which pods with the same cause are grouped in the output of `kubectl why`.
 
     The key ignores UIDs, container IDs, the replica suffix of the pod's name, and details about a single node. So
     ``db-0`` and ``db-1`` get the same key if each lacks its own claim.
     """
     if (finding := found.finding) is None:
-        return found.cause
+        return found.predicate
     texts = finding.clause, finding.quote, *(() if finding.node else finding.evidence)
     return found.because.kind, without_ids(found, "\n".join(texts))
 
 
-def without_ids(found: Explanation, text: str) -> str:
+def without_ids(found: Diagnosis, text: str) -> str:
     """Strip UIDs, container IDs and the pod's replica suffix from *text*, so that replicas' messages compare equal.
 
     For the pod ``db-0``, the claim name ``data-db-0`` becomes ``data-db``.
@@ -124,9 +86,7 @@ def without_ids(found: Explanation, text: str) -> str:
     return IDS.sub("", text.replace(name, _REPLICA.sub("", name)))
 
 
-def precedence(cause: SharedCause) -> tuple[bool, int]:
-    """Return the sort key for listing causes: the cause that affects the most pods comes first.
-
-    Causes that are probably a side effect, such as an init container that waits for another pod, always come last.
-    """
-    return bool(cause.example.finding and cause.example.finding.is_secondary), -len(cause.pods)
+def remedy_key(found: Diagnosis) -> str:
+    """Return a key that is equal for replicas that get the same recommendation."""
+    finding = recommendation(found)
+    return without_ids(found, finding.advice) if finding else ""

@@ -9,25 +9,14 @@ from typing import Final
 
 import msgspec
 
-from berth.tools.explain.kinds import CauseKind, State
+from berth.tools.explain.kinds import CauseKind, Culprit, PreemptionRefusal, State
 from berth.tools.explain.remedy import Remedy
 
-NOT_TRIED: Final = "The leader judges no nodes for a pod of this size. A copy of the cluster does: use --no-leader."
 TRIED_ALONE: Final = "Each pod or gang is tried alone. To see if all fit together, use berth simulate."
 VERSION: Final = 1
 HELD_ROOM: Final = "held-room"
 TURN: Final = "turn"
-
-NO_EVICTION_HELPS: Final = "no eviction can help"
-NOT_STARTED_YET: Final = "Its kubelet has not started it yet."
 KEPT_ROOM: Final = "kept-room"
-
-# The reports omit routine notes and preemption results, which they recognize by these texts.
-NODES_FOR_POD_ALONE: Final = "Nodes are evaluated for this pod alone. Its group is placed as a whole."
-LAST_ATTEMPT_NOTE: Final = "The last real attempt ended with: "
-CHANGES_NOT_TESTED: Final = "Changes to the cluster were not tested: "
-NO_LOWER_PRIORITY: Final = "no pod on these nodes has a lower priority than {}"
-NO_LOWER_PRIORITY_IN_QUEUE: Final = "no pod of its own queue on these nodes has a lower priority than {}"
 
 
 class Part(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
@@ -98,6 +87,8 @@ class Finding(Part, frozen=True):
             if there is a remedy that changes the job.
         wait_until: the time at which the obstacle ends, if that is soon. *advice* then says to wait, and no remedy
             replaces it.
+        blames: ``old-pods`` if the pod would fit without the old pods of its own rollout, and ``other-anti-affinity``
+            if the anti-affinity of another workload, which the user may see, rejects it.
     """
 
     clause: str
@@ -112,6 +103,7 @@ class Finding(Part, frozen=True):
     is_lasting: bool = False
     is_settled: bool = False
     wait_until: str = ""
+    blames: Culprit = ""
 
 
 class UsualFix(Part, frozen=True):
@@ -126,7 +118,8 @@ class Verdict(Part, frozen=True):
     """One plugin's rejection of a node. *reasons* are kube-scheduler's messages, and *detail* is Berth's addition.
 
     *whole_pod* is true if PreFilter has rejected the pod for all nodes. The FailedScheduling event then gives the
-    reasons without a node count.
+    reasons without a node count. *lacks_resource* is true if the nodes have none of a requested resource, whether free
+    or in use.
     """
 
     plugin: str
@@ -134,6 +127,7 @@ class Verdict(Part, frozen=True):
     reasons: tuple[str, ...]
     detail: str = ""
     whole_pod: bool = False
+    lacks_resource: bool = False
 
 
 class NodeKind(Part, frozen=True):
@@ -186,6 +180,7 @@ class QuotaPlace(Part, frozen=True):
         place: the 1-based position of the pod or its group in the queue. 0 if it is blocked, or the order is unknown.
         turn: the queue's position in the fair-share order. The queue with 1 gets the next free resources.
         order: *place* and *turn* as text.
+        served_first: the part of *order* that names the other queues and namespaces that are served first.
     """
 
     queue: str
@@ -195,14 +190,21 @@ class QuotaPlace(Part, frozen=True):
     place: int = 0
     turn: int = 0
     order: str = ""
+    served_first: str = ""
 
 
 class Preemption(Part, frozen=True):
-    """The preemption that PostFilter would make for the pod, or the reason why it would make none."""
+    """The preemption that PostFilter would make for the pod, or the reason why it would make none.
+
+    *refusal* is that reason in machine-readable form, if it is a known one. *is_moot* is true if no eviction can help,
+    or if neither the pod nor its possible victims have a priority.
+    """
 
     text: str
     node: str = ""
     victims: tuple[str, ...] = ()
+    refusal: PreemptionRefusal = ""
+    is_moot: bool = False
 
 
 class Fact(Part, frozen=True):
@@ -210,38 +212,33 @@ class Fact(Part, frozen=True):
 
     name: str
     text: str
+    is_bound: bool = False
 
 
-class Explanation(Part, frozen=True):
-    """The result of `kubectl why` for one pod: its scheduling state, the cause, and what would help.
+class PodFacts(Part, frozen=True, kw_only=True):
+    """The fields that a `Diagnosis` collects, and that its `Explanation` takes over unchanged, except for *finding*.
 
     Attributes:
-        summary: the first line of the output: the pod's name, *cause* and *remedy*.
-        cause: full sentences without the pod's name, so that identical pods have equal causes.
-        remedy: a full sentence. Empty if the pod needs no remedy.
         message: the text of the ``FailedScheduling`` event if the pod were tried now.
         node: the node that the pod has or would get.
         remedies: the remedies that a simulation has verified. The JSON field is ``repairs``.
         searched: a sentence on the changes that were simulated. Empty if no search for remedies has run.
+        search_caveats: the part of *searched* that reports more than a search of the usual extent.
         nodes: the nodes, grouped by Filter results. The group that comes closest to fitting is first.
         scores: the pod's node first, then the other feasible nodes by descending score.
         limits: caveats, for example that extenders were not called.
+        routine_limits: the entries of *limits* that apply to most pods in this situation.
+        is_untried: the leader has made no dry run, because the pod's spec is too large.
         source: where the cluster's state was read from.
         quotes: sentences that quote autoscalers, provisioners and kubelets.
-        finding: None if nothing blocks the pod, or if a scheduler of an older release has answered.
+        finding: None if nothing blocks the pod.
     """
 
-    version: int
-    pod: str
-    state: State
-    summary: str
-    cause: str
-    because: Because
-    remedy: str = ""
     message: str = ""
     node: str = ""
     remedies: tuple[Remedy, ...] = msgspec.field(default=(), name="repairs")
     searched: str = ""
+    search_caveats: str = ""
     nodes: tuple[NodeKind, ...] = ()
     weights: dict[str, int] = {}
     scores: tuple[NodeScores, ...] = ()
@@ -252,11 +249,33 @@ class Explanation(Part, frozen=True):
     group: Fact | None = None
     nomination: Fact | None = None
     limits: tuple[str, ...] = ()
+    routine_limits: tuple[str, ...] = ()
+    is_untried: bool = False
     source: str = ""
     quotes: tuple[str, ...] = ()
     quota: QuotaPlace | None = None
     finding: Finding | None = None
     usual_fix: UsualFix | None = None
+
+
+class Explanation(PodFacts, frozen=True):
+    """The result of `kubectl why` for one pod: its scheduling state, the cause, and what would help.
+
+    Only `cause_sentences.explanation_of` creates one, as the last step of an answer.
+
+    Attributes:
+        summary: the first line of the output: the pod's name, *cause* and *remedy*.
+        cause: full sentences without the pod's name, so that identical pods have equal causes.
+        remedy: a full sentence. Empty if the pod needs no remedy.
+    """
+
+    version: int
+    pod: str
+    state: State
+    summary: str
+    cause: str
+    because: Because
+    remedy: str = ""
 
 
 class SharedCause(Part, frozen=True):

@@ -13,6 +13,7 @@ from berth.api.selectors import Requirement, Selector
 from berth.api.short_lists import short_list
 from berth.core.cluster.jobs.group import Group
 
+ITS_GANG: Final = "its gang"
 OTHER_TEAM: Final = "another team's pod"
 HOSTNAME: Final = "kubernetes.io/hostname"
 _PLATFORM_LABELS: Final = {"kubernetes.io/arch": "architecture", "kubernetes.io/os": "operating system"}
@@ -66,7 +67,7 @@ def group_text(group: Group) -> str:
 
 def its_group(group: Group) -> str:
     """Refer to a pod's group, as in ``its gang job/train``."""
-    return f"its {'gang' if group.spec.is_gang else 'group'} {group_text(group)}"
+    return f"{ITS_GANG if group.spec.is_gang else 'its group'} {group_text(group)}"
 
 
 def counted(count: int, noun: str) -> str:

@@ -101,6 +101,8 @@ RemedyKind = Literal[
     "rival",
     "node",
 ]
+Culprit = Literal["", "old-pods", "other-anti-affinity"]
+PreemptionRefusal = Literal["", "never", "off", "no-eviction-helps", "no-victims", "too-few-victims"]
 
 # A newer leader may answer with a kind that this release does not know, and msgspec would reject it for a Literal.
 if TYPE_CHECKING:

@@ -1,6 +1,6 @@
 """`Remedy`: a verified remedy for a pending pod, as listed in an `Explanation`."""
 
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple, cast
 
 import msgspec
 
@@ -9,6 +9,18 @@ from berth.tools.explain.kinds import RemedyKind
 SEARCH_TIME_S: Final = 10.0  # the default timeout of the search; a user waits at a terminal meanwhile
 # These kinds stay ahead of any usual fix.
 HARMLESS: Final[tuple[RemedyKind, ...]] = ("wait", "typo", "renew", "mend", "rollout", "uncordon")
+RESTORING: Final[tuple[RemedyKind, ...]] = ("mend", "uncordon")
+
+
+class SearchSummary(NamedTuple):
+    """Sentences on a search for remedies. *routine* describes a search of the usual extent, and *caveats* the rest."""
+
+    routine: str = ""
+    caveats: str = ""
+
+    @property
+    def text(self) -> str:
+        return f"{self.routine} {self.caveats}".strip()
 
 
 class FileEdit(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
@@ -57,6 +69,7 @@ class Remedy(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
         file_edits: the changes as edits of unapplied files. With *other_commands*, they are an alternative to
             *commands*.
         other_commands: the shell commands for the changes that are not among *file_edits*.
+        is_imitation: the commands only imitate hardware, for a test cluster.
     """
 
     kind: str
@@ -78,6 +91,7 @@ class Remedy(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     is_unchecked: bool = False
     file_edits: tuple[FileEdit, ...] = ()
     other_commands: tuple[str, ...] = ()
+    is_imitation: bool = False
 
     @property
     def shown_commands(self) -> tuple[str, ...]:
@@ -92,6 +106,14 @@ class Remedy(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     def is_single(self, *kinds: RemedyKind) -> bool:
         """Return True if the remedy is a single change, of one of *kinds*."""
         return self.kind in kinds
+
+    @property
+    def adds_resources(self) -> bool:
+        """True if the remedy only adds or restores nodes, or raises quota.
+
+        Only such a remedy helps a job that is next in line. Changing the job itself would cost it that position.
+        """
+        return self.kinds <= {*RESTORING, "node", "limit", "guarantee"}
 
     @property
     def may_be_remedy(self) -> bool:

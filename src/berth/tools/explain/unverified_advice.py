@@ -16,7 +16,10 @@ from berth.core.plugins.inter_pod_affinity.plugin import REASON_AFFINITY
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.node_resources.shortages import INSUFFICIENT, TOO_MANY_PODS
 from berth.tools.explain.batch.device_shortage import WAIT_FOR_JOBS, allocatable_and_free, used_by_jobs
-from berth.tools.explain.document import Explanation, UsualFix
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+)
+from berth.tools.explain.document import UsualFix
 from berth.tools.explain.facts.claim_facts import ON_NO_CLASS
 from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.explain.formatting import (
@@ -30,7 +33,6 @@ from berth.tools.explain.formatting import (
 )
 from berth.tools.explain.nodes.daemon_causes import service_of
 from berth.tools.explain.nodes.free_resources import FIT, absent_text, setup_advice
-from berth.tools.explain.released_phrases import blames_other_anti_affinity
 
 _APART: Final = {"NodePorts", "InterPodAffinity"}  # these keep replicas off each other's nodes
 _DOWN: Final = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
@@ -54,7 +56,7 @@ _SELF_CONTAINED_KEYS: Final = (
 )
 
 
-def full_nodes(found: Explanation) -> list[str]:
+def full_nodes(found: Diagnosis) -> list[str]:
     """Return the names of the nodes that only NodeResourcesFit rejects."""
     return [name for kind in found.nodes if [each.plugin for each in kind.no] == [FIT] for name in kind.names]
 
@@ -64,7 +66,7 @@ def pods_on(cluster: ClusterView, nodes: list[str]) -> Iterator[PodInfo]:
     return (pod for row in rows for pod in cluster.table.pods(row).values())
 
 
-def _more_pods(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _more_pods(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     kinds = (kind for kind in found.nodes if [each.reasons for each in kind.no] == [(TOO_MANY_PODS,)])
     names = sorted((name for kind in kinds for name in kind.names), key=natural)
     if not names:
@@ -77,7 +79,7 @@ def _more_pods(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix |
     return UsualFix(text, is_first=found.because.resource == PODS and not pod.metadata.is_of_daemon_set)
 
 
-def _restore_node(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _restore_node(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest repairing the NotReady or unreachable nodes that still have pods of the pending pod's workload.
 
     DaemonSet pods get no such suggestion.
@@ -89,7 +91,7 @@ def _restore_node(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFi
     return UsualFix(f"bring {listed(names)} back into service, or replace that node: it is down", is_first=True)
 
 
-def _nodes_rejected_for(found: Explanation, words: tuple[str, ...]) -> list[str]:
+def _nodes_rejected_for(found: Diagnosis, words: tuple[str, ...]) -> list[str]:
     kinds = (kind for kind in found.nodes if any(each in no.plugin + no.detail for no in kind.no for each in words))
     return [name for kind in kinds for name in kind.names]
 
@@ -98,7 +100,7 @@ def _is_of_same_workload(other: Pod, pod: Pod) -> bool:
     return other.metadata.namespace == pod.metadata.namespace and workload_of(other) == workload_of(pod)
 
 
-def _fewer_replicas(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _fewer_replicas(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest scaling a Deployment down if each replica needs its own node, and all matching nodes have one.
 
     StatefulSets are excluded because their pods have data. Rollouts, drains and outages are excluded as temporary.
@@ -123,7 +125,7 @@ def _is_replica(other: Pod, pod: Pod) -> bool:
     return other.metadata.controller_uid == pod.metadata.controller_uid and not other.metadata.deletion_timestamp
 
 
-def _port_holders(cluster: ClusterView, pod: Pod, found: Explanation) -> list[Pod]:
+def _port_holders(cluster: ClusterView, pod: Pod, found: Diagnosis) -> list[Pod]:
     """Return the pods that have one of the pending pod's host ports, on the nodes that only NodePorts rejects."""
     kinds = (kind for kind in found.nodes if [each.plugin for each in kind.no] == ["NodePorts"])
     wanted = WantedPorts(cluster.info(pod).host_ports)
@@ -131,7 +133,7 @@ def _port_holders(cluster: ClusterView, pod: Pod, found: Explanation) -> list[Po
     return [each.pod for each in there if wanted.conflicts(each.host_ports)]
 
 
-def _port_of_service(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _port_of_service(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest changing a Service if k3s has generated the pending pod, or the holder of its host port, from one."""
 
     def source(each: Pod) -> str:
@@ -151,7 +153,7 @@ def _port_of_service(cluster: ClusterView, pod: Pod, found: Explanation) -> Usua
     return UsualFix(text + ON_HOST_NETWORK * pod.spec.host_network, is_first=True)
 
 
-def _one_daemon_set(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _one_daemon_set(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest a fix for a DaemonSet that runs on no node because another DaemonSet uses its host port."""
     if not pod.metadata.is_of_daemon_set or any(_is_replica(each.info.pod, pod) for each in cluster.placed_pods()):
         return None
@@ -162,7 +164,7 @@ def _one_daemon_set(cluster: ClusterView, pod: Pod, found: Explanation) -> Usual
     return UsualFix(text + ON_HOST_NETWORK * pod.spec.host_network, is_first=True)
 
 
-def _free_device(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _free_device(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     lack = found.because
     needs_one_device = is_extended(lack.resource) and lack.asked == 1
     is_batch_job = found.quota or found.group
@@ -178,7 +180,7 @@ def _free_device(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix
     return UsualFix(text, is_first=len(holders) == 1)
 
 
-def _foreign_selector(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _foreign_selector(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest correcting a node selector with several keys that no node has, as if written for another cluster.
 
     A single unknown key is not enough, because a node may just lack that label.
@@ -192,7 +194,7 @@ def _foreign_selector(cluster: ClusterView, pod: Pod, found: Explanation) -> Usu
     return UsualFix(f"correct or remove its node selector: no node has a label {listed(keys, 'or')}", is_first=True)
 
 
-def _unreported_storage(cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFix | None:
+def _unreported_storage(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     table = cluster.table
     index = table.resource_index(EPHEMERAL_STORAGE)
     if found.because.resource != EPHEMERAL_STORAGE:
@@ -202,7 +204,7 @@ def _unreported_storage(cluster: ClusterView, _pod: Pod, found: Explanation) -> 
     return UsualFix(f"drop its request and limit of {EPHEMERAL_STORAGE}, because no kubelet reports any", is_first=True)
 
 
-def _node_setup(_cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFix | None:
+def _node_setup(_cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest configuring the existing nodes if none of them offers the requested huge pages or devices.
 
     If an autoscaler has spoken about the pod, the nodes with these resources are probably just scaled to zero.
@@ -211,13 +213,13 @@ def _node_setup(_cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFi
     return UsualFix(advice, is_first=not found.quotes) if found.finding and found.finding.advice == advice else None
 
 
-def _other_anti_affinity(_cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFix | None:
+def _other_anti_affinity(_cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Prefer changing a label or a selector to adding a node, if another workload's anti-affinity rejects the pod."""
     finding = found.finding
-    return UsualFix(finding.advice, is_first=True) if finding and blames_other_anti_affinity(finding) else None
+    return UsualFix(finding.advice, is_first=True) if finding and finding.blames == "other-anti-affinity" else None
 
 
-def _mutual_anti_affinity(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _mutual_anti_affinity(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest relaxing an anti-affinity in all workloads that share it. The search edits only the pod's own workload.
 
     With several nodes, a further node keeps the workloads highly available, and so remains the first remedy.
@@ -239,7 +241,7 @@ def _mutual_anti_affinity(cluster: ClusterView, pod: Pod, found: Explanation) ->
     return UsualFix(f"{text}; then recreate these pods", is_first=len(cluster.table) == 1)
 
 
-def _missing_peer(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _missing_peer(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest starting the pod that a pod affinity requires, on a node that no other filter rejects."""
     kinds = (kind for kind in found.nodes if [each.reasons for each in kind.no] == [(REASON_AFFINITY,)])
     nodes = sorted((name for kind in kinds for name in kind.names), key=natural)
@@ -260,7 +262,7 @@ def _missing_peer(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFi
     return UsualFix(text, is_first=True, command=shlex.join(words))
 
 
-def _port_of_other_workload(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _port_of_other_workload(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest freeing a host port that one other workload has on every suitable node, as a second ingress would."""
     if found.because.kind != "port" or pod.metadata.is_of_daemon_set:
         return None
@@ -273,7 +275,7 @@ def _port_of_other_workload(cluster: ClusterView, pod: Pod, found: Explanation) 
     return UsualFix(text + ON_HOST_NETWORK * any(each.spec.host_network for each in (pod, *holders)), is_first=True)
 
 
-def _larger_machine(cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFix | None:
+def _larger_machine(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest enlarging the only node of a cluster, if a copy would share its machine or be a second control plane."""
     names = [name for kind in found.nodes for name in kind.names]
     resource = found.because.resource
@@ -289,7 +291,7 @@ def _larger_machine(cluster: ClusterView, _pod: Pod, found: Explanation) -> Usua
     return UsualFix(f"run {names[0]} on a larger machine or VM, with {more}", is_first=True)
 
 
-def _second_device(_cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _second_device(_cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest offering a missing device on the nodes that have the pod's other device, such as RDMA on GPU nodes.
 
     GPU nodes are preferred, because a node that offers no GPU of the requested kind rarely has one.
@@ -306,7 +308,7 @@ def _second_device(_cluster: ClusterView, pod: Pod, found: Explanation) -> Usual
     return None
 
 
-def _first_storage_class(cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFix | None:
+def _first_storage_class(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest a provisioner for a claim without a class, if the cluster has neither StorageClasses nor volumes."""
     if not found.finding or found.finding.advice != ON_NO_CLASS:
         return None
@@ -316,7 +318,7 @@ def _first_storage_class(cluster: ClusterView, _pod: Pod, found: Explanation) ->
     return UsualFix(text, is_first=True)
 
 
-def _wait_at_limit(cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFix | None:
+def _wait_at_limit(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest waiting if the job is within its queue's limit once the queue's running jobs have finished."""
     lack = found.because
     queue = quotas_of(cluster).get(lack.subject) if lack.kind == "quota-limit" else None
@@ -327,7 +329,7 @@ def _wait_at_limit(cluster: ClusterView, _pod: Pod, found: Explanation) -> Usual
     return UsualFix(f"wait for running jobs in queue {queue.name} to finish; berth jobs lists them", is_first=True)
 
 
-def _wait_for_free_node(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _wait_for_free_node(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest waiting if a job in a queue finds enough free devices in total, but not on one node.
 
     For a job that would borrow, waiting is normal, and comes first. A job within its guarantee should not have to wait.
@@ -346,7 +348,7 @@ def _wait_for_free_node(cluster: ClusterView, pod: Pod, found: Explanation) -> U
     return UsualFix(WAIT_FOR_JOBS, is_first=would_borrow) if fits_in_total and may_be_freed else None
 
 
-def _wait_to_borrow(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
+def _wait_to_borrow(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest waiting if a gang would exceed its queue's guarantee, and running jobs have the devices that it lacks.
 
     For example, a queue uses 12 of its 16 guaranteed GPUs, its gang needs 12 more, and only 4 are free.
@@ -367,7 +369,7 @@ def _wait_to_borrow(cluster: ClusterView, pod: Pod, found: Explanation) -> Usual
     return None
 
 
-def _more_attachments(_cluster: ClusterView, _pod: Pod, found: Explanation) -> UsualFix | None:
+def _more_attachments(_cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     if found.because.subject != "NodeVolumeLimits":
         return None
     return UsualFix("stop a pod whose volume you do not need, or use a machine type that can attach more volumes")
@@ -377,7 +379,7 @@ def _name(other: Pod, pod: Pod) -> str:
     return SEES_ALL.workload_name(other, pod.metadata.namespace)
 
 
-_RULES: Final[tuple[Callable[[ClusterView, Pod, Explanation], UsualFix | None], ...]] = (
+_RULES: Final[tuple[Callable[[ClusterView, Pod, Diagnosis], UsualFix | None], ...]] = (
     _restore_node,
     _more_pods,
     _missing_peer,
@@ -401,6 +403,6 @@ _RULES: Final[tuple[Callable[[ClusterView, Pod, Explanation], UsualFix | None], 
 )
 
 
-def unverified_fix(cluster: ClusterView, pod: Pod, found: Explanation) -> UsualFix | None:
-    """Return the first common, unverified fix that applies to a pending pod with the explanation *found*, or None."""
+def unverified_fix(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
+    """Return the first common, unverified fix that applies to a pending pod with the diagnosis *found*, or None."""
     return next(filter(None, (rule(cluster, pod, found) for rule in _RULES)), None)

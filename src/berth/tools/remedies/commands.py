@@ -41,6 +41,11 @@ _TEST_ONLY_NOTES: Final = {
     "Node": "# add a real node with these properties; the next lines are for test clusters without kubelets",
     "PersistentVolume": "# a hostPath is for tests only; give the volume real storage, or install a provisioner",
 }
+_IMITATION_NOTES: Final = frozenset((_FIX_NODE_NOTE, _FIX_PLUGIN_NOTE, *_TEST_ONLY_NOTES.values()))
+
+
+def imitates_hardware(commands: Sequence[str]) -> bool:
+    return not _IMITATION_NOTES.isdisjoint(commands)
 
 
 def commands_for(

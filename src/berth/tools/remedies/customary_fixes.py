@@ -10,25 +10,26 @@ from berth.api.requests import CPU, MEMORY
 from berth.core.framework.preemption.eligibility import NEVER
 from berth.simulated.controllers.state import full_kind
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.cause_sentences import with_remedy
-from berth.tools.explain.document import Explanation, UsualFix
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+)
+from berth.tools.explain.document import UsualFix
 from berth.tools.explain.formatting import ON_HOST_NETWORK
 from berth.tools.explain.nodes.daemon_causes import service_of
-from berth.tools.explain.released_phrases import blames_old_pods
 from berth.tools.explain.unverified_advice import full_nodes, pods_on
 from berth.tools.remedies.templates import controllers_above
 
 
-def with_customary_fix(world: SimulatedCluster, pod: Pod, found: Explanation) -> Explanation:
-    """Return the explanation with an untested fix first, if one applies. *found* must have the verified remedies."""
+def with_customary_fix(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> Diagnosis:
+    """Return the diagnosis with an untested fix first, if one applies. *found* must have the verified remedies."""
     if found.usual_fix:
         text = _port_of_generated_daemon_set(world, pod, found)
     else:
         text = _rollout_of_operator(world, pod, found) or _daemon_priority(world, pod, found)
-    return with_remedy(replace(found, usual_fix=UsualFix(text, is_first=True))) if text else found
+    return replace(found, usual_fix=UsualFix(text, is_first=True)) if text else found
 
 
-def _port_of_generated_daemon_set(world: SimulatedCluster, pod: Pod, found: Explanation) -> str:
+def _port_of_generated_daemon_set(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> str:
     """Suggest another host port in the owner of a DaemonSet, in place of the usual fix that edits the DaemonSet."""
     if found.because.kind != "port" or not pod.metadata.is_of_daemon_set or service_of(pod):
         return ""
@@ -42,9 +43,9 @@ def _port_of_generated_daemon_set(world: SimulatedCluster, pod: Pod, found: Expl
     )
 
 
-def _rollout_of_operator(world: SimulatedCluster, pod: Pod, found: Explanation) -> str:
+def _rollout_of_operator(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> str:
     """Suggest a rollout strategy in the resource of an operator, which would undo any edit of its workload."""
-    if not (found.finding and blames_old_pods(found.finding)):
+    if not (found.finding and found.finding.blames == "old-pods"):
         return ""
     stored = world.get("Pod", pod.metadata.namespace, pod.metadata.name)
     owners = controllers_above(stored, world.get) if stored else []
@@ -56,7 +57,7 @@ def _rollout_of_operator(world: SimulatedCluster, pod: Pod, found: Explanation) 
     )
 
 
-def _daemon_priority(world: SimulatedCluster, pod: Pod, found: Explanation) -> str:
+def _daemon_priority(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> str:
     """Suggest a higher priority for a DaemonSet on a full node.
 
     The search rejects that remedy if the victims fit on no other node. But only the victims can use a new node.

@@ -112,6 +112,7 @@ def _verified(
         node=node,
         fits=int(bool(node)),
         commands=tuple(line for each in steps for line in each.commands),
+        is_imitation=any(_TEST_ONLY in each.commands for each in steps),
         places=workload.lacking - left,
         of=workload.lacking,
     )

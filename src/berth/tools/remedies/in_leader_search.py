@@ -11,14 +11,14 @@ from collections.abc import Generator
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.api.requests import MEMORY
 from berth.core.dry_runs import DryRunScheduler
 from berth.tools.explain.kinds import RemedyKind
-from berth.tools.explain.released_phrases import ONLY_POD_CHANGES_TRIED, SEARCHED_ONLY_ON_COPY
-from berth.tools.explain.remedy import Remedy
+from berth.tools.explain.remedy import Remedy, SearchSummary
 from berth.tools.remedies.changes import Candidate, changed_pod
 from berth.tools.remedies.closest_nodes import nearest_rejections
 from berth.tools.remedies.commands import commands_for
@@ -30,12 +30,14 @@ from berth.tools.remedies.remedy_builder import remedy_of
 from berth.tools.remedies.verification import Outcome
 
 _KINDS: Final[tuple[RemedyKind, ...]] = ("request", "drop", "gate")
+_ONLY_ON_COPY: Final = SearchSummary("Remedies for this pod are searched only on a copy of the cluster.")
+_ONLY_POD_CHANGES: Final = SearchSummary("Only single changes of the pod itself were tried.")
 _MOST_CANDIDATES: Final = 16  # their dry runs take time from the leader's scheduling cycles
 
 
 def own_remedies(
     dry_runs: DryRunScheduler, pod: Pod, *, sees_nodes: bool = True
-) -> Generator[None, None, tuple[tuple[Remedy, ...], str]]:
+) -> Generator[None, None, tuple[tuple[Remedy, ...], SearchSummary]]:
     """Search inside the running scheduler for single changes of a pending pod's spec that would make it fit.
 
     The generator returns the cheapest remedy of each kind, and a sentence on what was tried. It yields to the scheduler
@@ -45,7 +47,7 @@ def own_remedies(
     *sees_nodes* says that the user may read Nodes. Tolerations are suggested only then, since they reveal taints.
     """
     if dry_runs.cluster.group_of(pod) or dry_runs.info(pod).is_large:
-        return (), SEARCHED_ONLY_ON_COPY
+        return (), _ONLY_ON_COPY
     kinds = (*_KINDS, "toleration") if sees_nodes else _KINDS
     candidates = list(candidates_before_filters(dry_runs, pod))
     candidates += (
@@ -61,8 +63,8 @@ def own_remedies(
         if not remedy:
             continue
         if candidate.kind not in best or remedy.price < best[candidate.kind].price:
-            best[candidate.kind] = remedy
-    return tuple(sorted(best.values(), key=lambda each: (each.price, each.text))), ONLY_POD_CHANGES_TRIED
+            best[candidate.kind] = remedy if sees_nodes else replace(remedy, node="")
+    return tuple(sorted(best.values(), key=lambda each: (each.price, each.text))), _ONLY_POD_CHANGES
 
 
 def _drops_port_of_daemon(pod: Pod, candidate: Candidate) -> bool:

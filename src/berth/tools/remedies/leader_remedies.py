@@ -9,29 +9,29 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.cause_sentences import with_remedy
-from berth.tools.explain.document import Explanation
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+)
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.changes import Change, units_in
 from berth.tools.remedies.commands import commands_for, owner_uids
 from berth.tools.remedies.memory_margin import WITH_MARGIN, capped_at
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.mistakes.own_spec import mistake_behind
-from berth.tools.remedies.mistakes.run_checks import is_before_remedies, with_mistake
+from berth.tools.remedies.mistakes.run_checks import with_mistake
 from berth.tools.remedies.pod_candidates import described_edit
 from berth.tools.remedies.remedy_builder import with_side_effects
 from berth.tools.remedies.workload import Workload
 
 
-def for_own_workload(world: SimulatedCluster, pod: Pod, reported: Explanation) -> Explanation:
+def for_own_workload(world: SimulatedCluster, pod: Pod, reported: Diagnosis) -> Diagnosis:
     """Complete the leader's explanation with what only the pod's workload shows. *world* has the pod's namespace."""
     case = Case(world, pod)
     if not case.obj or pod.spec.node_name:  # the pod may have been bound since the leader answered
         return reported
     mistake = mistake_behind(case, reported.because)
     remedies = tuple(_adapted(case, each, mistake) for each in reported.remedies)
-    found = replace(with_mistake(reported, pod, mistake) if mistake else reported, remedies=remedies)
-    return found if mistake and is_before_remedies(mistake, remedies) else with_remedy(found)
+    return replace(with_mistake(reported, pod, mistake) if mistake else reported, remedies=remedies)
 
 
 def _adapted(case: Case, remedy: Remedy, mistake: Mistake | None) -> Remedy:

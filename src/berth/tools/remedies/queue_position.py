@@ -11,26 +11,16 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.api.requests import is_extended
 from berth.core.dry_runs import DryRunScheduler
-from berth.tools.explain.kinds import RemedyKind
-from berth.tools.explain.remedy import Remedy
+from berth.tools.explain.remedy import RESTORING, Remedy
 from berth.tools.remedies.changes import Candidate
 
-_RESTORING: Final[tuple[RemedyKind, ...]] = ("mend", "uncordon")
 _THEN_WAITS: Final = "it may then wait its turn, because resources are reserved for another job"
 _BYPASSES: Final = "it then takes resources that are reserved for another job"
 _LOSES_POSITION: Final = "as a new job, it loses its place in the queue"
 
 
 def restores_resources(candidate: Candidate) -> bool:
-    return candidate.kind in _RESTORING
-
-
-def adds_resources(remedy: Remedy) -> bool:
-    """Return True if the remedy only adds or restores nodes, or raises quota.
-
-    Only such a remedy helps a job that is next in line. Changing the job itself would cost it that position.
-    """
-    return set(remedy.kind.split("+")) <= {*_RESTORING, "node", "limit", "guarantee"}
+    return candidate.kind in RESTORING
 
 
 def precedes_as_interrupted_gang(dry_runs: DryRunScheduler, pod: Pod, other: Pod) -> bool:

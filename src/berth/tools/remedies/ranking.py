@@ -15,10 +15,11 @@ from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.cause_kinds import is_too_full
-from berth.tools.explain.cause_sentences import shrinks_oversized_pod
+from berth.tools.explain.diagnosis import Diagnosis
 from berth.tools.explain.document import Explanation
 from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.explain.kinds import RemedyKind
+from berth.tools.explain.recommendation import shrinks_oversized_pod
 from berth.tools.explain.remedy import HARMLESS, Remedy
 from berth.tools.remedies.disruption_prices import DEFAULT_PRICES, Prices
 from berth.tools.remedies.edits import amount_in
@@ -53,7 +54,7 @@ def in_order(world: SimulatedCluster, pod: Pod, found: Iterable[Remedy], prices:
     return remedies
 
 
-def with_safe_fix_first(found: Explanation, remedies: Sequence[Remedy]) -> list[Remedy]:
+def with_safe_fix_first(found: Diagnosis, remedies: Sequence[Remedy]) -> list[Remedy]:
     """Reorder the remedies for the cause in *found*, so that the first one is a safe fix of that cause.
 
     - Unsafe remedies (see `is_unsafe`) come last, after those that shrink running pods whose usage is unknown.
@@ -93,7 +94,7 @@ def is_drastic(remedy: Remedy) -> bool:
     return remedy.price >= DEFAULT_PRICES["partial"] or not remedy.may_be_remedy
 
 
-def is_unsafe(found: Explanation, remedy: Remedy) -> bool:
+def is_unsafe(found: Diagnosis | Explanation, remedy: Remedy) -> bool:
     """Return True if a remedy removes a taint, or sends the pod to the control plane to avoid another problem.
 
     Removing a taint opens a node to all pods. That is safe only in a cluster whose only node is the control plane.

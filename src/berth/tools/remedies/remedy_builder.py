@@ -9,6 +9,7 @@ from berth.api.pod import Pod
 from berth.tools.explain.formatting import counted, listed, resource_text, workload_of
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.changes import Candidate, Change
+from berth.tools.remedies.commands import imitates_hardware
 from berth.tools.remedies.edits import has_local_data
 from berth.tools.remedies.verification import Outcome
 
@@ -45,6 +46,7 @@ def remedy_of(
         fails=changes[0].fails if is_single else None,
         displaced=tuple(each.key for each in outcome.displaced),
         commands=tuple(commands),
+        is_imitation=imitates_hardware(commands),
         places=of - outcome.left,
         of=of,
         reclaimed=tuple(each.key for each in outcome.reclaimed),

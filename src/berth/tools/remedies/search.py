@@ -37,7 +37,7 @@ from berth.tools.explain.facts.measured_usage import MEASURED, MeasuredUsage
 from berth.tools.explain.formatting import listed
 from berth.tools.explain.messages.events import Events
 from berth.tools.explain.messages.last_attempt import last_message
-from berth.tools.explain.remedy import SEARCH_TIME_S, Remedy
+from berth.tools.explain.remedy import SEARCH_TIME_S, Remedy, SearchSummary
 from berth.tools.remedies.autoscaler_node_candidate import waits_for_node
 from berth.tools.remedies.changes import Candidate, Change, added_nodes, deleted_pods
 from berth.tools.remedies.closest_nodes import Rejection, nearest_rejections, waiting_members
@@ -84,6 +84,7 @@ Candidates = tuple[Candidate, ...]
 _SHOWN: Final = 5  # remedies; they fit on a screen, and more expensive ones need not be searched
 _MOST_RESTARTS_PRICED: Final = 20  # a rollout of any size stays cheaper than the surcharges
 _SETS: Final = ("single changes", "pairs", "triples")
+_USUAL_DEPTH: Final = 2
 _MANY_TRIALS: Final = 100  # about a second; a user then prefers a good answer to waiting for a cheaper one
 _STOPPED: Final = "The search ended early, because a remedy places all pods."
 _STOPPED_WITH_HINT: Final = f"{_STOPPED} --all tries further combinations."
@@ -108,7 +109,7 @@ class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     prices: Prices = msgspec.field(default_factory=lambda: DEFAULT_PRICES)
-    depth: int = 2
+    depth: int = _USUAL_DEPTH
     show_all: bool = False
     stops_at_first: bool = False
     time_s: float = SEARCH_TIME_S
@@ -127,7 +128,7 @@ def find_remedies(
     options: SearchOptions,
     stopwatch: Callable[[], float],
     use: MeasuredUsage | None = None,
-) -> tuple[tuple[Remedy, ...], str]:
+) -> tuple[tuple[Remedy, ...], SearchSummary]:
     """Return the best remedies for a pending pod, the cheapest of each kind, and a summary of what was tried.
 
     Both are empty if the pod needs no remedy. The objects of the simulated cluster are unchanged afterwards, but
@@ -137,9 +138,9 @@ def find_remedies(
     dry_runs = world.scheduler.dry_runs()
     needs_node = world.cluster.pending(pod) is not None and not world.cluster.is_assumed(pod.uid)
     if not needs_node or pod.metadata.deletion_timestamp:
-        return (), ""
+        return (), SearchSummary()
     if (attempt := dry_runs.attempt(pod)).node_name or attempt.nominated:
-        return (), ""
+        return (), SearchSummary()
     members = waiting_members(dry_runs, pod)
     priorities = list(priority_candidates(world, members))
     mistakes = list(mistakes_of(world, pod, "waiting"))
@@ -154,7 +155,8 @@ def find_remedies(
     with _without_warnings(), world.stopping(is_late), world.trial():
         verifier = _verifier_for(world, members, is_late, options)
         search = _Search(verifier, options, [*priorities, MOVE_CANDIDATE], mistakes, use)
-        sentences = [search.run(has_others=bool(of_daemon_set))]
+        extent = search.run(has_others=bool(of_daemon_set))
+    sentences = [extent.caveats]
     if isinstance(verifier, FileVerifier):
         of_daemon_set = list(map(verifier.with_excluded_nodes, of_daemon_set))
     events = Events(world.source.events, world.all("Node"), world.written_pods)
@@ -172,7 +174,8 @@ def find_remedies(
     known = {*dry_runs.profiles, HIDDEN}
     if remedies and any(other.spec.scheduler_name not in known and last_message(other) for other in world.waiting()):
         sentences.append("Pods of an unknown scheduler wait too, and were left out.")
-    return tuple(remedies if options.show_all else remedies[:_SHOWN]), " ".join(sentences)
+    summary = extent._replace(caveats=" ".join(filter(None, sentences)))
+    return tuple(remedies if options.show_all else remedies[:_SHOWN]), summary
 
 
 def _verifier_for(
@@ -259,14 +262,14 @@ class _Search:
         self.rejecting: set[str] = set()
         self.errors: dict[str, str] = {}
 
-    def run(self, *, has_others: bool) -> str:
+    def run(self, *, has_others: bool) -> SearchSummary:
         """Fill `best` with remedies, and return a sentence on what was tried.
 
         *has_others* means that the caller has found remedies elsewhere, so the sentence must not say that none helps.
         """
         sets = list[Candidates]([()])
         covered = list[str]()
-        stopped = _STOPPED_WITH_HINT if self._options.suggests_flags else _STOPPED
+        stopped = SearchSummary(caveats=_STOPPED_WITH_HINT if self._options.suggests_flags else _STOPPED)
         for name in _SETS[: self._options.depth]:
             if covered and self._has_enough:
                 return stopped
@@ -283,13 +286,15 @@ class _Search:
                         return stopped
             except OutOfTimeError:
                 covered.append(f"{100 * tried // max(1, len(sets))} % of the {name}")
-                return f"Tried within {self._options.time_s:.3g} s: {', '.join(covered)}."
+                return SearchSummary(caveats=f"Tried within {self._options.time_s:.3g} s: {', '.join(covered)}.")
             covered.append(f"all {name}")
         where = ", on the nearest nodes of each kind" if self._left_out_nodes else ""
-        if self.best or has_others:
-            return f"{' and '.join(covered).capitalize()} were tried{where}."
         sizes = ("", ", alone or in pairs", ", alone, in pairs or in triples")[len(covered) - 1]
-        return f"None of the changes that Berth knows helps{sizes}{where}."
+        text = f"None of the changes that Berth knows helps{sizes}{where}."
+        if self.best or has_others:
+            text = f"{' and '.join(covered).capitalize()} were tried{where}."
+        is_routine = self._options.depth == _USUAL_DEPTH and not where
+        return SearchSummary(text) if is_routine else SearchSummary(caveats=text)
 
     def _needs_many_trials(self, candidates: Candidates) -> bool:
         """Return False for changes of the pod that have no size to bisect, such as a toleration."""

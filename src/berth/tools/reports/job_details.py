@@ -4,14 +4,7 @@ from msgspec.structs import replace
 
 from berth.tools.explain.cause_kinds import may_pass
 from berth.tools.explain.document import Explanation
-from berth.tools.explain.formatting import counted
-from berth.tools.explain.released_phrases import (
-    is_routine_note,
-    is_routine_preemption,
-    mentions_gang,
-    reports_limited_search,
-    served_first,
-)
+from berth.tools.explain.formatting import ITS_GANG, counted
 
 
 def position_lines(found: Explanation) -> list[str]:
@@ -26,20 +19,16 @@ def position_lines(found: Explanation) -> list[str]:
 
 def without_job_details(found: Explanation) -> Explanation:
     """Return the explanation of a pending pod without raw messages, and without facts that its cause already gives."""
-    found = replace(found, limits=tuple(note for note in found.limits if not is_routine_note(note)))
+    found = replace(found, limits=tuple(note for note in found.limits if note not in found.routine_limits))
     if not (found.quota or found.group):
         return found
-    if may_pass(found.because):
-        # How far the search for remedies went is of no interest to a job that only waits for resources.
-        found = replace(
-            found,
-            nodes=() if found.group else found.nodes,  # a node that fits one member may not help the gang
-            limits=tuple(note for note in found.limits if not reports_limited_search(note)),
-            searched="" if reports_limited_search(found.searched) else found.searched,
-        )
+    is_for_one_member = found.group and may_pass(found.because)  # a node that fits one member may not help the gang
+    preemption = found.preemption
+    is_routine = preemption and preemption.refusal in ("off", "no-victims")
     return replace(
         found,
-        group=None if mentions_gang(found) else found.group,
-        quota=found.quota and replace(found.quota, use=(), order=served_first(found.quota)),
-        preemption=None if found.preemption and is_routine_preemption(found.preemption) else found.preemption,
+        nodes=() if is_for_one_member else found.nodes,
+        group=None if f"{ITS_GANG} " in found.cause.lower() else found.group,
+        quota=found.quota and replace(found.quota, use=(), order=found.quota.served_first),
+        preemption=None if is_routine else preemption,
     )

@@ -5,7 +5,6 @@ from typing import Final
 
 from berth.tools.explain.document import Explanation, Finding
 from berth.tools.explain.formatting import sentence
-from berth.tools.explain.released_phrases import advice_in, is_imitation, unusual_part_of_search
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.changes import OPERATOR
 from berth.tools.remedies.commands import REPLACE
@@ -21,16 +20,10 @@ _MAX_REMEDIES: Final = 3  # without -o wide, including untested advice
 _MAX_COMMANDS: Final = 3  # without -o wide; more would push the evidence off the screen
 
 
-def advice_lines(finding: Finding | None, remedy: str, title: str = _TITLE) -> list[str]:
-    """Format advice for a pending pod that no simulation has verified, under the heading *title*.
-
-    The text and a suggested command come from the diagnosis *finding*. Without one, the text is *remedy*. If *remedy*
-    is empty, no lines are returned, even with a *finding*.
-    """
-    if not remedy:
-        return []
-    commands = [f"  $ {finding.command}"] if finding and finding.command else []
-    return [title, f"  {sentence(finding.advice if finding else advice_in(remedy))}", *commands]
+def advice_lines(finding: Finding, title: str = _TITLE) -> list[str]:
+    """Format advice that no simulation has verified, with its command, under the heading *title*."""
+    commands = [f"  $ {finding.command}"] if finding.command else []
+    return [title, f"  {sentence(finding.advice)}", *commands]
 
 
 def remedy_line(finding: Finding | None, remedy: str) -> str:
@@ -44,10 +37,10 @@ def remedy_lines(found: Explanation, wide: bool) -> list[str]:
     By default, at most three remedies are shown, and only the first has its commands. *wide* shows all remedies, all
     commands, and the prices (relative costs) by which the remedies are ranked. Edits of a file are always shown.
     """
-    is_verified = found.finding.is_tried if found.finding else bool(found.remedies)
+    is_verified = bool(found.finding and found.finding.is_tried)
     usual = found.usual_fix
     is_usual = bool(usual and found.finding and found.finding.advice == usual.text)
-    lines = [] if is_verified else advice_lines(found.finding, found.remedy)
+    lines = advice_lines(found.finding) if found.finding and not is_verified else []
     remedies = _worth_showing(found, is_verified=is_verified, is_usual=is_usual)
     if wide:  # the others follow, so that a remedy has the same number in both outputs
         remedies += [each for each in found.remedies if each not in remedies]
@@ -58,7 +51,7 @@ def remedy_lines(found: Explanation, wide: bool) -> list[str]:
     lines += _search_footer(found, _hint(remedies, commands, wide), wide)
     has_space = wide or len(remedies) + (not is_verified) < _MAX_REMEDIES
     if usual and not is_usual and has_space:
-        lines += advice_lines(Finding("", usual.text, command=usual.command if wide else ""), usual.text, "Or")
+        lines += advice_lines(Finding("", usual.text, command=usual.command if wide else ""), "Or")
     return lines
 
 
@@ -84,14 +77,14 @@ def _hint(remedies: list[Remedy], commands: list[_Commands], wide: bool) -> str:
     if wide and remedies:
         return _PRICES
     shown_without_commands = (remedy for remedy, shown in zip(remedies, commands, strict=True) if not shown)
-    if any(each.shown_commands and not is_imitation(each) for each in shown_without_commands):
+    if any(each.shown_commands and not each.is_imitation for each in shown_without_commands):
         return f"To see the {'other ' * any(commands)}commands, add -o wide."
     return ""
 
 
 def _search_footer(found: Explanation, hint: str, wide: bool) -> list[str]:
     """Return a line with the summary of the search and the *hint*. A routine summary needs *wide*."""
-    searched = found.searched if wide else unusual_part_of_search(found.searched)
+    searched = found.searched if wide else found.search_caveats
     return ["  " + f"{searched} {hint}".strip()] if searched or hint else []
 
 
@@ -137,7 +130,7 @@ def _first_commands(remedy: Remedy) -> _Commands:
     commands = remedy.shown_commands
     recreates = any(command.endswith(REPLACE) for command in commands)
     loses_data = any(change.get("losesData") for change in remedy.changes)
-    is_hidden = is_imitation(remedy) or recreates or loses_data or len(commands) > _MAX_COMMANDS
+    is_hidden = remedy.is_imitation or recreates or loses_data or len(commands) > _MAX_COMMANDS
     return () if is_hidden else commands
 
 

@@ -25,7 +25,7 @@ from berth.process.runtime.serving.authorization import ADMINISTRATORS, Authoriz
 from berth.process.runtime.serving.messages import Request
 from berth.process.runtime.serving.query_pages import QueryPages, dump_steps, explanation_steps
 from berth.process.runtime.serving.time_budget import MOST_QUESTIONS
-from berth.tools.explain.document import NOT_TRIED, Explanation
+from berth.tools.explain.document import Explanation
 from berth.tools.explain.formatting import Viewer
 from berth.tools.records.point_in_time import moment_of
 
@@ -130,4 +130,4 @@ def test_no_plugin_runs_for_a_huge_pod(kind: str, monkeypatch: pytest.MonkeyPatc
     run = shown(GroupSimulation(), a_node("n"), a_pod("stuck", **HUGE[kind]))
     monkeypatch.delattr(DryRunScheduler, "asking")
     found = result_of(asking(run))
-    assert (found.because.kind, found.limits) == (kind, (NOT_TRIED,))
+    assert (found.because.kind, found.is_untried) == (kind, True)

@@ -6,13 +6,14 @@ import msgspec
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, CustomGroups, members
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_profile, team_pods
+from testkit.views import explain_with
 from testkit.worlds import ended, world_of
 
 from berth.api.json_objects import merge_patch
 from berth.tools.explain.document import Because
-from berth.tools.explain.explanation import explain
+from berth.tools.explain.explanation import diagnose, explain
 from berth.tools.explain.formatting import SEES_ALL, Viewer
-from berth.tools.explain.overview import overview
+from berth.tools.explain.overview import group_by_cause
 
 FULL = a_gpu_node("n"), a_quota("a", 4), a_quota("b", 4), *team_pods("a", 4, 2, nodeName="n")
 
@@ -24,7 +25,7 @@ def with_gangs(**args):
 def why(key, *objects, viewer=SEES_ALL, **args):
     world = world_of(*objects, config={"profiles": [with_gangs(**args)]})
     dry_runs = world.scheduler.dry_runs()
-    return explain(dry_runs, world.pod(key), viewer=viewer, turns=dry_runs.ranked_queues())
+    return explain_with(dry_runs, world.pod(key), viewer=viewer, turns=dry_runs.ranked_queues())
 
 
 def a_gang(size, gpus):
@@ -72,7 +73,7 @@ def test_the_kind_of_a_waiting_gang_is_no_part_of_its_namespace():
     world = world_of(a_gpu_node("n", 1), a_quota("default", 8), *a_gang(2, 1), config={"profiles": [with_gangs()]})
     dry_runs = world.scheduler.dry_runs()
     with patch.object(dry_runs.quotas.history.__class__, "splits", return_value=True):
-        found = explain(dry_runs, world.pod("default/g-0"), turns=dry_runs.ranked_queues())
+        found = explain_with(dry_runs, world.pod("default/g-0"), turns=dry_runs.ranked_queues())
     assert found.quota.order == "position 1 of 1 in queue default"
 
 
@@ -105,7 +106,7 @@ def test_equal_pods_over_the_limit_are_explained_once():
     world = ended(a_gpu_node("n"), a_quota("a", 1, 1), *team_pods("a", 4), config={"profiles": [quota_profile()]})
     dry_runs = world.scheduler.dry_runs()
     answers = []
-    overview(dry_runs, world.waiting(), lambda pod: answers.append(explain(dry_runs, pod)) or answers[-1])
+    group_by_cause(dry_runs, world.waiting(), lambda pod: answers.append(diagnose(dry_runs, pod)) or answers[-1])
     assert [(each.pod, each.limits) for each in answers] == [("a/a-1", ())]
     assert answers[0].message.startswith("Pod a/a-1 is rejected in PreFilter because ElasticQuota a is more than Max")
 

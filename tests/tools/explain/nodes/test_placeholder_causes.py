@@ -11,8 +11,10 @@ from testkit.worlds import world_of
 
 from berth.api.json_objects import replaced
 from berth.api.placeholders import FOR_POD
-from berth.tools.explain.explanation import explain, explain_untried
+from berth.tools.explain.cause_sentences import explanation_of
+from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import SEES_ALL, Viewer
+from berth.tools.explain.pods.by_status import diagnose_untried
 from berth.tools.records.capture import capture
 from berth.tools.records.encoding import LineEncoder
 
@@ -124,7 +126,7 @@ def test_a_placeholder_says_what_it_is(status, text):
     found = explain(world.scheduler.dry_runs(), pod)
     assert found.summary == f"{pod.metadata.name} is a placeholder {text}; it never runs."
     assert (found.because.kind, found.remedy, found.gates) == ("placeholder", "", ())
-    assert explain_untried(world.scheduler.dry_runs(), pod, SEES_ALL) == found
+    assert explanation_of(diagnose_untried(world.scheduler.dry_runs(), pod, SEES_ALL)) == found
 
 
 def test_a_placeholder_is_no_object_of_a_world():

@@ -3,15 +3,17 @@
 import pytest
 from msgspec.structs import replace
 from testkit.live.manifests import a_node, a_pod
+from testkit.views import explain_with
 from testkit.worlds import world_of
 
 from berth.core.cluster.reservations.message_formatting import time_text
 from berth.core.framework.user_plugin_messages import deferral_times_s
 from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.explain.batch.leader_causes import LeaderCauses
-from berth.tools.explain.explanation import explain, explain_by_status
+from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import Viewer
 from berth.tools.explain.nodes.timed_waits import SOON_S
+from berth.tools.explain.pods.by_status import diagnose_by_status
 from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.search import SearchOptions
 from berth.tools.reports.remedies_text import remedy_lines
@@ -49,7 +51,7 @@ def test_a_copy_advises_waiting_before_other_remedies(point):
 def test_the_leader_keeps_the_advice_ahead_of_a_verified_remedy(sees_nodes):
     world, pod, time = deferred(120)
     viewer = Viewer("default".__eq__, sees_nodes=sees_nodes)
-    found = explain(world.scheduler.dry_runs(), pod, remedies=[ADD_NODE], viewer=viewer)
+    found = explain_with(world.scheduler.dry_runs(), pod, remedies=[ADD_NODE], viewer=viewer)
     assert found.finding.advice == f"wait until {time}, when it is tried again"
     assert found.remedies == (ADD_NODE,)
     assert "warming up" in found.cause
@@ -58,8 +60,8 @@ def test_the_leader_keeps_the_advice_ahead_of_a_verified_remedy(sees_nodes):
 def test_a_tenant_reads_the_time_from_the_condition():
     world, pod, time = deferred(120)
     dry_runs = world.scheduler.dry_runs()
-    assert explain_by_status(dry_runs, pod, world.now_s, LeaderCauses(dry_runs)).finding.wait_until == time
-    assert not explain_by_status(dry_runs, pod, world.now_s + 121, LeaderCauses(dry_runs)).finding.wait_until
+    assert diagnose_by_status(dry_runs, pod, world.now_s, LeaderCauses(dry_runs)).finding.wait_until == time
+    assert not diagnose_by_status(dry_runs, pod, world.now_s + 121, LeaderCauses(dry_runs)).finding.wait_until
 
 
 @pytest.mark.parametrize(
@@ -68,7 +70,7 @@ def test_a_tenant_reads_the_time_from_the_condition():
 )
 def test_a_remedy_comes_first_if_waiting_does_not_help_soon(delay_s, cpu):
     world, pod, _ = deferred(delay_s, cpu=cpu)
-    assert explain(world.scheduler.dry_runs(), pod, remedies=[ADD_NODE]).finding.advice == ADD_NODE.text
+    assert explain_with(world.scheduler.dry_runs(), pod, remedies=[ADD_NODE]).finding.advice == ADD_NODE.text
 
 
 def test_a_text_that_resembles_a_deferral_has_no_time():

@@ -27,10 +27,14 @@ from berth.process.runtime.serving.messages import JSON, Request, Response
 from berth.process.runtime.serving.server import NO_SNIFFING, status_response, too_many_requests
 from berth.process.runtime.serving.time_budget import OverBudgetError, TimeBudget
 from berth.process.runtime.unsupported_claims import UNREAD_CLAIMS, waits_for_unread_claims
+from berth.tools.explain import diagnosis
 from berth.tools.explain.batch.queues import describe_queues, queue_order_in_leader
-from berth.tools.explain.document import Because, Explanation
-from berth.tools.explain.explanation import explain, explain_untried
-from berth.tools.explain.formatting import SEES_ALL, Viewer, sentence
+from berth.tools.explain.cause_sentences import explanation_of
+from berth.tools.explain.diagnosis import Diagnosis, with_limits
+from berth.tools.explain.document import Because, Explanation, Finding
+from berth.tools.explain.explanation import diagnose
+from berth.tools.explain.formatting import SEES_ALL, Viewer
+from berth.tools.explain.pods.by_status import diagnose_untried
 from berth.tools.records.capture import capture, header_of
 from berth.tools.records.encoding import LineEncoder
 from berth.tools.records.recording_files import compress
@@ -105,9 +109,9 @@ class QueryPages:
         if found is None:
             return status_response(404, f'no pending or running pod "{name}" in the namespace "{namespace}"')
         found = self._with_unread_claims(found)
-        limits = (*found.limits, *notes_on_version(self._process.unserved_version, self._minor))
-        found = msgspec.structs.replace(found, source=f"rules of {self._minor}, its own configuration", limits=limits)
-        return Response(msgspec.json.encode(found), content_type=JSON, headers=NO_SNIFFING)
+        found = with_limits(found, *notes_on_version(self._process.unserved_version, self._minor))
+        found = msgspec.structs.replace(found, source=f"rules of {self._minor}, its own configuration")
+        return Response(msgspec.json.encode(explanation_of(found)), content_type=JSON, headers=NO_SNIFFING)
 
     async def _queues(self, _request: Request, caller: Caller) -> Response:
         dry_runs = self._scheduler.dry_runs()
@@ -133,18 +137,16 @@ class QueryPages:
 
     def _for_ui(self, find_pod: Callable[[], Pod | None], remedies: bool) -> Generator[None, None, Explanation | None]:
         found = yield from explanation_steps(self._scheduler, find_pod, SEES_ALL, with_remedies=remedies)
-        return found and self._with_unread_claims(found)
+        return explanation_of(self._with_unread_claims(found)) if found else None
 
-    def _with_unread_claims(self, found: Explanation) -> Explanation:
-        """Correct an explanation that takes a claim for missing, although the scheduler cannot read any."""
+    def _with_unread_claims(self, found: Diagnosis) -> Diagnosis:
+        """Correct a diagnosis that takes a claim for missing, although the scheduler cannot read any."""
         informers = self._process.informers
         pod = informers.pods.store.get(found.pod.partition("/")[::2])
         if pod is None or not waits_for_unread_claims(pod, self._scheduler, informers):
             return found
-        remedy = "give the pod to kube-scheduler, or upgrade the cluster"
-        summary = f"{pod.metadata.name} waits: {UNREAD_CLAIMS}; {remedy}."
-        cause = sentence(UNREAD_CLAIMS)
-        return Explanation(found.version, found.pod, "waiting", summary, cause, Because("claim"), sentence(remedy))
+        finding = Finding(UNREAD_CLAIMS, "give the pod to kube-scheduler, or upgrade the cluster")
+        return Diagnosis(found.pod, "waiting", Because("claim"), finding=finding)
 
     async def _dump(self, request: Request, caller: Caller) -> Response:
         await caller.require_path("/configz")
@@ -168,8 +170,8 @@ class QueryPages:
 
 def explanation_steps(
     scheduler: Scheduler, find_pod: Callable[[], Pod | None], viewer: Viewer, *, with_remedies: bool
-) -> Generator[None, None, Explanation | None]:
-    """Explain a pod, and yield wherever scheduling may go on.
+) -> Generator[None, None, Diagnosis | None]:
+    """Diagnose a pod, and yield wherever scheduling may go on.
 
     Returns None if the pod is gone. The document itself is built in one step, so it shows one moment.
 
@@ -180,11 +182,11 @@ def explanation_steps(
     while pod := find_pod():
         placed = dry_runs.cluster.placed(pod.uid)
         if (placed.info if placed else dry_runs.info(pod)).is_large:  # its dry runs and messages would take up to 0.5 s
-            return explain_untried(dry_runs, pod, viewer)
+            return diagnose_untried(dry_runs, pod, viewer)
         try:
-            before = explain(dry_runs, pod, viewer=viewer, turns=queue_order_in_leader(dry_runs) or ())
+            before = diagnose(dry_runs, pod, viewer=viewer, turns=queue_order_in_leader(dry_runs) or ())
             if CUT_SHORT in progress.kept:
-                return msgspec.structs.replace(before, limits=(*before.limits, _CUT_SHORT))
+                return with_limits(before, _CUT_SHORT)
             if (
                 not with_remedies
                 or before.state != "waiting"
@@ -197,9 +199,9 @@ def explanation_steps(
             remedies, searched = yield from own_remedies(dry_runs, pod, sees_nodes=viewer.sees_nodes)
             if find_pod() is pod:
                 turns = queue_order_in_leader(dry_runs) or ()
-                after = explain(dry_runs, pod, remedies=remedies, searched=searched, viewer=viewer, turns=turns)
+                after = diagnose(dry_runs, pod, viewer=viewer, turns=turns)
                 if (after.state, after.message) == (before.state, before.message):
-                    return after
+                    return diagnosis.with_remedies(after, remedies, searched)
             yield
         except Unfinished as unfinished:
             yield from unfinished.steps

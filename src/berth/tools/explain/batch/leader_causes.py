@@ -32,14 +32,18 @@ from berth.core.dry_runs import DryRunResult, DryRunScheduler
 from berth.core.scheduling.exports_for_tools import GROUP_UNSCHEDULABLE
 from berth.tools.explain.batch.device_shortage import is_in_backlog
 from berth.tools.explain.batch.spec_mistakes import advice_on_domain
-from berth.tools.explain.cause_sentences import with_evidence
-from berth.tools.explain.document import HELD_ROOM, TURN, Because, Explanation
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+    with_evidence,
+)
+from berth.tools.explain.document import HELD_ROOM, TURN, Because
 from berth.tools.explain.facts.job_names import JobNames
 from berth.tools.explain.formatting import SEES_ALL, Viewer, domain_noun
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.events import Events
 from berth.tools.explain.messages.last_attempt import ON_REFUSALS, advice_on, last_message
 from berth.tools.explain.nodes.filter_rejections import Obstacle
+from berth.tools.explain.recommendation import recommendation
 from berth.tools.explain.standard_terms import in_standard_terms
 
 MAY_BE_OLD: Final = "the scheduler reported this at its last attempt, so it may be out of date"
@@ -196,13 +200,13 @@ class LeaderCauses:
             return False
         return (pod.metadata.namespace, _plain(cause.job)) not in self._waiting_by_name
 
-    def with_reservation_warning(self, found: Explanation, pod: Pod) -> Explanation:
-        """Add to the explanation *found* that another job's reservation may delay the pod even after the suggested fix.
+    def with_reservation_warning(self, found: Diagnosis, pod: Pod) -> Diagnosis:
+        """Add to the diagnosis *found* that another job's reservation may delay the pod even after the suggested fix.
 
         The warning is added only if the pod is waiting and such a reservation may compete with it. It is omitted if a
         simulation has verified the advice, or if the advice already expects the user to wait (`Finding.is_settled`).
         """
-        finding = found.finding
+        finding = recommendation(found)
         has_unverified_advice = finding and found.state == "waiting" and not (finding.is_settled or finding.is_tried)
         return (
             with_evidence(found, _MAY_STILL_WAIT)

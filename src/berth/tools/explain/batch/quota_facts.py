@@ -184,8 +184,11 @@ def quota_place(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer, turns: Sequ
     found = QuotaPlace(unit.queue.name, bool(quotas.guarantees.guaranteed_levels(unit)), uses, errors)
     if (position := QueuePosition.among(turns, dry_runs.key_in_queue(pod))) is None:
         return found
-    order = _order_text(quotas, unit.queue, position, viewer) + _namespace_text(quotas, unit, position, viewer)
-    return replace(found, place=position.number, turn=len(position.ahead) + 1, order=order)
+    own = f"position {position.number} of {len(position.turn.waiting)} in queue {position.turn.queue}"
+    others = _queues_text(quotas, unit.queue, position, viewer), _namespace_text(quotas, unit, position, viewer)
+    served_first = "; ".join(filter(None, others))
+    order = f"{own}; {served_first}" if served_first else own
+    return replace(found, place=position.number, turn=len(position.ahead) + 1, order=order, served_first=served_first)
 
 
 def _use_text(queue: TenantQueue, unit: Unit, asked: Iterable[str]) -> str:
@@ -204,14 +207,13 @@ def _use_text(queue: TenantQueue, unit: Unit, asked: Iterable[str]) -> str:
     return f"{queue.name} has no guarantee and no limit for what it asks" if queue is unit.queue else ""
 
 
-def _order_text(quotas: Quotas, queue: TenantQueue, position: QueuePosition, viewer: Viewer) -> str:
-    own = f"position {position.number} of {len(position.turn.waiting)} in queue {position.turn.queue}"
+def _queues_text(quotas: Quotas, queue: TenantQueue, position: QueuePosition, viewer: Viewer) -> str:
     if not position.ahead:
-        return own
+        return ""
     names = list(_visible(quotas, queue, position.ahead[:_MOST_NAMED], viewer))
     if others := len(position.ahead) - len(names):
         names.append(counted(others, "other queue"))
-    return f"{own}; free resources go first to {listed(names)}"
+    return f"free resources go first to {listed(names)}"
 
 
 def _namespace_text(quotas: Quotas, unit: Unit, position: QueuePosition, viewer: Viewer) -> str:
@@ -226,9 +228,9 @@ def _namespace_text(quotas: Quotas, unit: Unit, position: QueuePosition, viewer:
     if first == own or not quotas.history.splits(unit.queue):
         return ""
     if not viewer.sees_namespace(first):
-        return f"; in {unit.queue.name}, another namespace goes first"
+        return f"in {unit.queue.name}, another namespace goes first"
     history = _history_text(quotas, (unit.queue.name, first), (unit.queue.name, own))
-    return f"; in {unit.queue.name}, the namespace {first} goes first{f' ({history})' if history else ''}"
+    return f"in {unit.queue.name}, the namespace {first} goes first{f' ({history})' if history else ''}"
 
 
 def _history_text(quotas: Quotas, *teams: Team) -> str:

@@ -57,9 +57,10 @@ def volume_claims(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Iterat
             yield Fact(name, text), advice
         elif knows_volumes:
             text, advice = _state_of(cluster, claim, viewer)
-            yield Fact(name, text), advice
+            yield Fact(name, text, is_bound=claim.is_bound and not advice), advice
         else:
-            yield Fact(name, f"bound to {claim.spec.volume_name}" if claim.is_bound else "not bound"), ""
+            text = f"bound to {claim.spec.volume_name}" if claim.is_bound else "not bound"
+            yield Fact(name, text, is_bound=claim.is_bound), ""
 
 
 def _being_deleted(cluster: ClusterView, claim: PersistentVolumeClaim, pod: Pod) -> tuple[str, str]:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterator
+from typing import Final
 
 from berth.api.json_objects import parse_time, rfc3339_at
 from berth.api.pod import Pod
@@ -10,19 +11,24 @@ from berth.core.cluster.reservations.victim_policy import Preemptor
 from berth.core.dry_runs import DryRunResult, DryRunScheduler, QueueEntry
 from berth.core.framework.events import Action, ClusterEvent
 from berth.core.framework.preemption.dry_run import NO_VICTIMS
-from berth.core.framework.preemption.eligibility import terminating_victims
+from berth.core.framework.preemption.eligibility import DISABLED, NEVER, terminating_victims
 from berth.core.scheduler import LEFTOVER_FLUSH_S
 from berth.core.scheduling.exports_for_tools import UNSCHEDULABLE
 from berth.tools.explain.document import (
-    NO_EVICTION_HELPS,
-    NO_LOWER_PRIORITY,
-    NO_LOWER_PRIORITY_IN_QUEUE,
     Fact,
     Preemption,
     QueuePlace,
 )
 from berth.tools.explain.facts.claim_facts import MISSING
 from berth.tools.explain.formatting import Viewer, counted, duration_text, listed
+from berth.tools.explain.kinds import PreemptionRefusal
+
+# By a part of PostFilter's message, the reasons why it searches no nodes.
+_REFUSALS: Final[dict[str, PreemptionRefusal]] = {
+    f"preemptionPolicy={NEVER}": "never",
+    DISABLED.removesuffix("."): "off",
+    "No preemption victims found": "no-victims",
+}
 
 
 def queue_place(dry_runs: DryRunScheduler, pod: Pod) -> QueuePlace | None:
@@ -78,14 +84,17 @@ def preemption(attempt: DryRunResult, pod: Pod, viewer: Viewer, no_reclaim: str)
     _, has_run, result = message.partition("preemption: ")
     _, has_searched, counts = result.removesuffix(".").partition(" nodes are available: ")
     if not has_searched:
-        return Preemption(result.removesuffix(".")) if has_run else None
+        refusal: PreemptionRefusal = next((kind for text, kind in _REFUSALS.items() if text in result), "")
+        return Preemption(result.removesuffix("."), refusal=refusal) if has_run else None
     helpful = [each for each in counts.split(", ") if "not helpful" not in each]
     if not helpful:
-        return Preemption(NO_EVICTION_HELPS)
-    if all(each.endswith(NO_VICTIMS.message) for each in helpful):
-        return Preemption((NO_LOWER_PRIORITY_IN_QUEUE if no_reclaim else NO_LOWER_PRIORITY).format(pod.priority))
+        return Preemption("no eviction can help", refusal="no-eviction-helps", is_moot=True)
     own = " of its own queue" if no_reclaim else ""
-    return Preemption(f"evicting all pods{own} below priority {pod.priority} from a node is not enough")
+    if all(each.endswith(NO_VICTIMS.message) for each in helpful):
+        text = f"no pod{own} on these nodes has a lower priority than {pod.priority}"
+        return Preemption(text, refusal="no-victims", is_moot=not pod.priority)
+    text = f"evicting all pods{own} below priority {pod.priority} from a node is not enough"
+    return Preemption(text, refusal="too-few-victims")
 
 
 def gates(pod: Pod, now_s: float) -> tuple[Fact, ...]:

@@ -1,4 +1,4 @@
-"""Adds to an explanation what kubelets, provisioners, autoscalers and Kueue say in statuses and events."""
+"""Adds to a diagnosis what kubelets, provisioners, autoscalers and Kueue say in statuses and events."""
 
 import re
 import shlex
@@ -15,8 +15,14 @@ from berth.core.cluster.table.volumes import claims_of
 from berth.simulated.controllers.volumes import class_name_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.snapshot import Snapshot
-from berth.tools.explain.cause_sentences import FOR_KUEUE, NOT_STARTED, with_advice, with_finding, with_remedy
-from berth.tools.explain.document import Because, Explanation, Finding, UsualFix
+from berth.tools.explain.cause_sentences import FOR_KUEUE, NOT_STARTED, cause_text
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+    with_advice,
+    with_finding,
+    with_remedies,
+)
+from berth.tools.explain.document import Because, Finding, UsualFix
 from berth.tools.explain.facts.claim_facts import NO_PROVISIONER
 from berth.tools.explain.facts.taints import condition_text
 from berth.tools.explain.formatting import duration_text, listed, quoted, sentence
@@ -27,6 +33,7 @@ from berth.tools.explain.messages.kueue_objects import AllOf
 from berth.tools.explain.messages.kueue_rejections import KueueRejection, KueueRejections, has_kueue_gate
 from berth.tools.explain.messages.last_attempt import last_message
 from berth.tools.explain.messages.restart_loops import restarting_container
+from berth.tools.explain.remedy import SearchSummary
 
 DEAD_NODE: Final = "dead-node"
 STARTING: Final = ("ContainerCreating", "PodInitializing")
@@ -73,8 +80,8 @@ class ComponentMessages:
         self._now_s = source.now_s
         self._has_all_nodes = source.version is not None and "nodes" not in source.refused
 
-    def added_to(self, found: Explanation, pod: Pod) -> Explanation:
-        """Return the explanation *found*, extended with other components' messages about the pod.
+    def added_to(self, found: Diagnosis, pod: Pod) -> Diagnosis:
+        """Return the diagnosis *found*, extended with other components' messages about the pod.
 
         A problem reported by Kueue, the pod's node or a volume provisioner replaces the scheduler's cause.
         """
@@ -239,10 +246,10 @@ class ComponentMessages:
         informative = (each for each in warnings if not each.message.startswith(("Error: ", "Back-off ")))
         return min(informative, key=lambda each: each.reason != "FailedAttachVolume", default=None)
 
-    def _about_pod(self, pod: Pod, found: Explanation) -> Iterator[str]:
+    def _about_pod(self, pod: Pod, found: Diagnosis) -> Iterator[str]:
         status = self._status(pod)
         if found.because.kind == NOT_STARTED:
-            if (warning := self._warning(pod)) and quoted(warning.message) not in found.cause:
+            if (warning := self._warning(pod)) and quoted(warning.message) not in cause_text(found):
                 yield f"an event of {pod.metadata.name} says {quoted(warning.message)}"
         elif found.state == "ended" and status.get("reason"):
             yield f"its status says {status['reason']}: {quoted(status.get('message') or '')}"
@@ -251,7 +258,7 @@ class ComponentMessages:
         elif found.state in ("waiting", "binding"):
             yield from self._about_claims(pod, found)
 
-    def _about_claims(self, pod: Pod, found: Explanation) -> Iterator[str]:
+    def _about_claims(self, pod: Pod, found: Diagnosis) -> Iterator[str]:
         for name in dict.fromkeys(use.name for use in claims_of(pod, pod.spec.volumes)):
             claim = self._get("PersistentVolumeClaim", pod.metadata.namespace, name)
             if claim and section(claim, "status").get("phase") != "Bound":
@@ -261,11 +268,11 @@ class ComponentMessages:
                     if not each.reason.startswith("WaitFor") and NO_PROVISIONER not in each.message
                 )
                 event = max(informative, key=lambda each: each.is_warning, default=None)
-                if event and quoted(event.message) not in found.cause:
+                if event and quoted(event.message) not in cause_text(found):
                     yield f'an event of the claim "{name}" says {quoted(event.message)}'
 
 
-def _with_declined_scale_up(found: Explanation, message: str) -> Explanation:
+def _with_declined_scale_up(found: Diagnosis, message: str) -> Diagnosis:
     """Add advice to an explanation, based on the *message* in which an autoscaler declines to add a node.
 
     If no node has a requested resource, the node pool may be scaled to zero. Only the autoscaler then knows why the
@@ -276,7 +283,7 @@ def _with_declined_scale_up(found: Explanation, message: str) -> Explanation:
     if is_on_no_node and (finding := fix_for_empty_pool(message, because.resource)):
         return with_finding(replace(found, usual_fix=UsualFix(finding.advice, is_first=True)), finding)
     fix = fix_for_autoscaler(message)
-    return with_remedy(replace(found, usual_fix=UsualFix(fix, _new_node_may_help(because)))) if fix else found
+    return replace(found, usual_fix=UsualFix(fix, _new_node_may_help(because))) if fix else found
 
 
 def _new_node_may_help(because: Because) -> bool:
@@ -288,8 +295,8 @@ def _kubectl(*words: str) -> str:
     return shlex.join(("kubectl", *words))
 
 
-def on_its_node(found: Explanation, pod: Pod, finding: Finding) -> Explanation:
-    """Return the explanation *found* with *finding* as its cause, for a bound pod that cannot start or terminate.
+def on_its_node(found: Diagnosis, pod: Pod, finding: Finding) -> Diagnosis:
+    """Return the diagnosis *found* with *finding* as its cause, for a bound pod that cannot start or terminate.
 
     The Filter results and scores are dropped, because the problem arose after scheduling.
     """
@@ -300,12 +307,12 @@ def on_its_node(found: Explanation, pod: Pod, finding: Finding) -> Explanation:
     return with_finding(found, replace(finding, lead=lead), Because(NOT_STARTED))
 
 
-def _gated_by_kueue(found: Explanation, pod: Pod, rejection: KueueRejection) -> Explanation:
+def _gated_by_kueue(found: Diagnosis, pod: Pod, rejection: KueueRejection) -> Diagnosis:
     """Make Kueue's *rejection* the cause for a pod that has Kueue's scheduling gate.
 
     The remedies in *found* are dropped, because they would suggest removing the gate, which evades Kueue's quota.
     """
-    found = replace(found, remedies=(), searched="", quotes=tuple(map(sentence, rejection.more)))
+    found = replace(with_remedies(found, (), SearchSummary()), quotes=tuple(map(sentence, rejection.more)))
     because = Because("gate", subject=listed(gate.name for gate in pod.spec.scheduling_gates))
     return with_finding(found, Finding(rejection.clause, rejection.advice, FOR_KUEUE), because)
 

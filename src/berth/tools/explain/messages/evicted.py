@@ -5,8 +5,10 @@ from typing import Final
 from berth.api.pod import Pod
 from berth.core.cluster.reservations.victim_policy import ASKED_BACK
 from berth.core.framework.preemption.eligibility import preemption_condition
-from berth.tools.explain.cause_sentences import with_finding
-from berth.tools.explain.document import VERSION, Because, Explanation, Finding
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+)
+from berth.tools.explain.document import Because, Finding
 from berth.tools.explain.formatting import quoted
 from berth.tools.explain.messages.events import OWN_PROGRAM, Event, Events
 
@@ -20,7 +22,7 @@ _AFTER_OTHER_SCHEDULER: Final = (
 )
 
 
-def being_evicted(pod: Pod, events: Events) -> Explanation | None:
+def being_evicted(pod: Pod, events: Events) -> Diagnosis | None:
     condition = preemption_condition(pod) if pod.metadata.deletion_timestamp else None
     if condition is None:
         return None
@@ -28,7 +30,7 @@ def being_evicted(pod: Pod, events: Events) -> Explanation | None:
     return evicted(pod.key, condition.message, "and is terminating", event)
 
 
-def evicted(key: str, message: str, detail: str, event: Event | None) -> Explanation:
+def evicted(key: str, message: str, detail: str, event: Event | None) -> Diagnosis:
     """Build the explanation for a preempted pod with the key ``namespace/name``, quoting the scheduler's *message*.
 
     *detail* continues the sentence "The pod was evicted", as in ``and is terminating``. *event* is the pod's
@@ -46,4 +48,4 @@ def evicted(key: str, message: str, detail: str, event: Event | None) -> Explana
         else:
             evidence = (f"the scheduler {event.reporter} preempted it",)
     finding = Finding(quoted(message), advice, f"was evicted {detail}".rstrip(), evidence)
-    return with_finding(Explanation(VERSION, key, "ended", "", "", Because("evicted")), finding)
+    return Diagnosis(key, "ended", Because("evicted"), finding=finding)

@@ -12,8 +12,11 @@ from berth.api.pod import Pod
 from berth.api.requests import HUGE_PAGES_PREFIX
 from berth.api.selectors import IN
 from berth.core.cluster.pods import PodInfo
-from berth.tools.explain.cause_sentences import cause_key, with_finding
-from berth.tools.explain.document import Explanation
+from berth.tools.explain.cause_sentences import cause_key
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+    with_finding,
+)
 from berth.tools.explain.formatting import NodeWords, amount_text, counted, listed, natural, quantity_like
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 
@@ -78,17 +81,17 @@ def on_own_node(inner: Obstacle, node: str, *, may_preempt: bool, is_preemption_
     return replace(inner, clause=clause, advice=advice, more=(f"its node is {node}{detail}", *inner.more), node=node)
 
 
-def daemon_key(pod: Pod, found: Explanation) -> Hashable:
+def daemon_key(pod: Pod, found: Diagnosis) -> Hashable:
     """Return a key that groups the pending pods of one DaemonSet revision by their cause, regardless of their nodes.
 
-    Return None if the pod's explanation *found* is not about the single node of a DaemonSet pod.
+    Return None if the pod's diagnosis *found* is not about the single node of a DaemonSet pod.
     """
     if not (found.finding and found.finding.node):
         return None
     return pod.metadata.controller_uid, pod.metadata.labels.get(_REVISION), cause_key(found)
 
 
-def for_nodes(found: Explanation, nodes: Sequence[str]) -> Explanation:
+def for_nodes(found: Diagnosis, nodes: Sequence[str]) -> Diagnosis:
     """Generalize the explanation of one DaemonSet pod, so that it lists all *nodes* that have the same problem."""
     if len(nodes) <= 1 or found.finding is None:
         return found

@@ -69,8 +69,8 @@ from berth.tools.explain.formatting import (
     taint_text,
     workload_of,
 )
+from berth.tools.explain.kinds import Culprit
 from berth.tools.explain.messages.last_attempt import advice_on_plugin
-from berth.tools.explain.released_phrases import NARROW_ANTI_AFFINITY
 from berth.v1 import Pod as PodView
 
 _MOST_READ: Final = 32  # rules of a pod, nodes, or values of a label; there may be thousands
@@ -97,7 +97,7 @@ class Obstacle(msgspec.Struct, frozen=True):
         detail: a short form for the output's table of nodes.
         allowed: names the remaining nodes if the rule restricts the pod, as in ``it may only run on node-1``.
         more: details that are shown after the cause and the remedy.
-        node, is_settled: as in `Finding`.
+        node, is_settled, blames: as in `Finding`.
         last_allowed: the node with whose name *allowed* ends, if any, so that "which has" can follow.
         quote: the part of the scheduler's message that *clause* contains.
         cordon_remark: the entry of *more* that only says that other nodes are cordoned.
@@ -122,6 +122,7 @@ class Obstacle(msgspec.Struct, frozen=True):
     is_dedicated: bool = False
     blames_cordon: bool = False
     wait_until_s: float = math.inf
+    blames: Culprit = ""
 
 
 class _Place(NamedTuple):
@@ -486,11 +487,11 @@ class Obstacles:
         label = listed((f"{each}={labels[each]}" for each in keys), "or")
         if name == workload_of(self._pod.pod):
             advice = f"let the rollout stop an old pod first, or {nodes.words.add_domain(domain_noun(key))}"
-        elif label:
-            advice = f"remove the label {label} from this pod, or {NARROW_ANTI_AFFINITY} {name}"
-        else:
-            advice = f"{NARROW_ANTI_AFFINITY} {name}"
-        return Obstacle(because, clause, advice, detail)
+            return Obstacle(because, clause, advice, detail)
+        advice = f"narrow the anti-affinity of {name}"
+        if label:
+            advice = f"remove the label {label} from this pod, or {advice}"
+        return Obstacle(because, clause, advice, detail, blames="other-anti-affinity")
 
     def _volumes(self) -> dict[str, PersistentVolume | None]:
         """Return the volumes of the pod, by the names of their claims."""

@@ -40,7 +40,6 @@ from berth.tools.explain.formatting import (
     resource_text,
 )
 from berth.tools.explain.nodes.filter_rejections import Obstacle
-from berth.tools.explain.released_phrases import AT_ALL
 
 FIT: Final = "NodeResourcesFit"
 LIMIT_RANGER: Final = "kubernetes.io/limit-ranger"  # an annotation that says which defaults admission has set
@@ -55,7 +54,7 @@ def short_resources(status: Status) -> list[str]:
 
 
 def absent_text(resource: str) -> str:
-    return f"no {resource_text(resource)} {AT_ALL}"
+    return f"no {resource_text(resource)} at all"
 
 
 def setup_advice(resource: str, words: NodeWords = WHOLE_CLUSTER) -> str:
@@ -109,6 +108,9 @@ class FreeResources:
     def free(self, resource: str, rows: Rows) -> Amounts:
         return self._amounts(resource)[1][rows].clip(min=0)
 
+    def is_absent(self, resource: str, rows: Rows) -> bool:
+        return not self._amounts(resource)[0][rows].any()
+
     def _adjective(self, resource: str, rows: Rows) -> str:
         """Return "free", or "idle" if `free` includes reserved devices, because the pod may bypass the reservation."""
         if not is_extended(resource):
@@ -134,7 +136,7 @@ class FreeResources:
             free = self.free(resource, rows)
             start = f"{resource}, {quantity_text(resource, asked)} asked"
             varies = free.min() < free.max()
-            if not self._amounts(resource)[0][rows].any():
+            if self.is_absent(resource, rows):
                 parts.append(absent_text(resource))
             elif "/" in resource:
                 parts.append(f"{start}, {'at most ' if varies else ''}{free.max()} {self._adjective(resource, rows)}")

@@ -137,15 +137,19 @@ class Survey:
         )
         kinds = []
         for kind in self._kinds:
-            no = [
-                Verdict(name, each.code.label, each.reasons, self._detail(kind, name))
-                for name, each in kind.statuses.items()
-            ]
+            no = [self._verdict(kind, plugin) for plugin in kind.statuses]
             kinds.append(NodeKind(len(kind.rows), (), (*of_pod, *no)))
             if self._viewer.sees_nodes:
                 free = {resource: tuple(self._free_resources.free(resource, kind.rows).tolist()) for resource in short}
                 kinds[-1] = replace(kinds[-1], names=tuple(map(self._table.name, kind.rows.tolist())), free=free)
         return tuple(kinds)
+
+    def _verdict(self, kind: _NodeGroup, plugin: str) -> Verdict:
+        status = kind.statuses[plugin]
+        is_absent = plugin == FIT and any(
+            self._free_resources.is_absent(it, kind.rows) for it in short_resources(status)
+        )
+        return Verdict(plugin, status.code.label, status.reasons, self._detail(kind, plugin), lacks_resource=is_absent)
 
     def _detail(self, kind: _NodeGroup, plugin: str) -> str:
         return (
@@ -262,7 +266,7 @@ class Survey:
             return Obstacle(because, outer.allowed + self._shortage_among(outer, lack, rows), advice, more=outer.more)
         joint = "and" if len(rows) == 1 and not inner.omits_nodes else "and there"
         clause = f"{outer.allowed}, {joint} {inner.clause}"
-        return Obstacle(because, clause, inner.advice, more=(*outer.more, *inner.more))
+        return Obstacle(because, clause, inner.advice, more=(*outer.more, *inner.more), blames=inner.blames)
 
     def _shortage_among(self, outer: Obstacle, lack: Because, rows: Rows) -> str:
         """Continue the sentence ``outer.allowed`` with the resource that the allowed nodes, *rows*, *lack*."""

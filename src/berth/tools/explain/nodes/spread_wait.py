@@ -11,8 +11,10 @@ from berth.core.cluster.reservations.message_formatting import time_text
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.plugins.pod_topology_spread import plugin as spread
 from berth.core.scheduling.dry_run_verdicts import NOT_ASKED, Verdicts
-from berth.tools.explain.cause_sentences import with_evidence
-from berth.tools.explain.document import Explanation
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+    with_evidence,
+)
 from berth.tools.explain.messages.last_attempt import last_message
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.nodes.timed_waits import with_timed_wait
@@ -32,7 +34,7 @@ def soft_spread_name(dry_runs: DryRunScheduler, pod: Pod) -> str:
     return f"ScheduleAnyway, or after a wait with the annotation {RELAX_SPREAD_ANNOTATION}"
 
 
-def with_spread_wait(found: Explanation, dry_runs: DryRunScheduler, pod: Pod, now_s: float) -> Explanation:
+def with_spread_wait(found: Diagnosis, dry_runs: DryRunScheduler, pod: Pod, now_s: float) -> Diagnosis:
     """Add to the explanation of a waiting pod when its spread is relaxed, or that its annotation is invalid."""
     value = pod.metadata.annotations.get(RELAX_SPREAD_ANNOTATION)
     if value is None or found.state != "waiting":

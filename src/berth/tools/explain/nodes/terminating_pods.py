@@ -12,7 +12,6 @@ from berth.core.cluster.stores.kinds import REPLICA_SET
 from berth.core.dry_runs import DryRunResult, DryRunScheduler
 from berth.tools.explain.formatting import Viewer, workload_of
 from berth.tools.explain.nodes.filter_rejections import Obstacle
-from berth.tools.explain.released_phrases import WAITS_FOR_OLD_PODS
 
 MOST_PODS_READ: Final = 20_000  # scheduling pauses during the scan
 
@@ -41,8 +40,9 @@ def with_terminating_pods(dry_runs: DryRunScheduler, pod: Pod, obstacle: Obstacl
         advice = "wait, or find out why terminating pods do not end"
         return replace(obstacle, advice=advice, more=(more, *obstacle.more))
     if _fits_without(dry_runs, pod, _old_pods(cluster, pod, placed)):
-        clause = f"{WAITS_FOR_OLD_PODS}: {obstacle.clause}"
-        return replace(obstacle, clause=clause, advice="let it take an old pod down first, with maxUnavailable")
+        clause = f"the rollout waits for its own old pods: {obstacle.clause}"
+        advice = "let it take an old pod down first, with maxUnavailable"
+        return replace(obstacle, clause=clause, advice=advice, blames="old-pods")
     return obstacle
 
 

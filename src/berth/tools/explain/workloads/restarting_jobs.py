@@ -17,7 +17,10 @@ from berth.core.plugins.node_resources.shortages import INSUFFICIENT
 from berth.simulated.controllers.state import controller_of
 from berth.tools.explain.batch.jobs import direct_owner
 from berth.tools.explain.cause_kinds import may_pass
-from berth.tools.explain.document import Explanation, Finding, RestartingContainer, RestartingJob
+from berth.tools.explain.diagnosis import (
+    Diagnosis,
+)
+from berth.tools.explain.document import Finding, RestartingContainer, RestartingJob
 from berth.tools.explain.formatting import counted, listed, natural, short_amount_text
 from berth.tools.explain.messages.restart_loops import may_be_restarting, restarting_container
 
@@ -66,8 +69,8 @@ class RestartingJobs:
         )
         return RestartingJob(title, tuple(containers), finding)
 
-    def added_to(self, found: Explanation, pod: Pod) -> Explanation:
-        """Add to the explanation *found* that the pod keeps restarting, or that it waits for a job that does."""
+    def added_to(self, found: Diagnosis, pod: Pod) -> Diagnosis:
+        """Add to the diagnosis *found* that the pod keeps restarting, or that it waits for a job that does."""
         if found.state == "waiting" and _may_wait_for_devices(found, pod):
             return replace(found, quotes=(*found.quotes, *self._blockers(found, pod)))
         if found.state == "bound" and (container := self.container_of(pod)):
@@ -79,7 +82,7 @@ class RestartingJobs:
             return replace(found, quotes=(*found.quotes, *quotes))
         return found
 
-    def _blockers(self, found: Explanation, waiting: Pod) -> list[str]:
+    def _blockers(self, found: Diagnosis, waiting: Pod) -> list[str]:
         """Name the restarting jobs that hold devices which the pod *waiting* could use, the largest first.
 
         CPU and memory do not count, because most clusters have a small failing pod on some node.
@@ -128,7 +131,7 @@ class RestartingJobs:
         return namespace, f"{kind.lower()}/{name}"
 
 
-def _may_wait_for_devices(found: Explanation, pod: Pod) -> bool:
+def _may_wait_for_devices(found: Diagnosis, pod: Pod) -> bool:
     """Return True if freed devices could start the pod. Without the nodes, only its scheduler's message shows that."""
     if found.because.kind == "last-attempt":
         return any(INSUFFICIENT + device in found.message for device in _devices([pod]))

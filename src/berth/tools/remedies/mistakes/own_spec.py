@@ -5,8 +5,8 @@ The other checks find the scarce resource on a copy of the nodes. Here, the lead
 
 from berth.api.requests import is_extended
 from berth.core.plugins.node_resources.shortages import INSUFFICIENT
-from berth.tools.explain.cause_sentences import with_evidence
-from berth.tools.explain.document import Because, Explanation
+from berth.tools.explain.diagnosis import Diagnosis, with_evidence
+from berth.tools.explain.document import Because
 from berth.tools.explain.messages.last_attempt import reasons_in, says_no_eviction_helps
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.mistakes.devices import sum_of_devices
@@ -23,7 +23,7 @@ def mistake_behind(case: Case, because: Because) -> Mistake | None:
     return limit_as_request(case, because.resource)
 
 
-def with_mistake_in_spec(case: Case, found: Explanation) -> Explanation:
+def with_mistake_in_spec(case: Case, found: Diagnosis) -> Diagnosis:
     """Add the mistakes in the pod's spec to an explanation that has only the scheduler's message to go by.
 
     A mistake becomes the cause if the message has no other reason, and is evidence otherwise. The same holds for a sum

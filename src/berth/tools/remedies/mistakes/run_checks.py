@@ -5,18 +5,17 @@ has two GPUs in its capacity. So the explanation names that node, and fixing its
 node.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.cause_sentences import with_finding
-from berth.tools.explain.document import HELD_ROOM, TURN, Because, Explanation, Finding
+from berth.tools.explain.diagnosis import Diagnosis, RootCause, with_finding
+from berth.tools.explain.document import HELD_ROOM, TURN, Because, Finding
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.component_messages import DEAD_NODE, on_its_node
-from berth.tools.explain.remedy import Remedy
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.mistakes.devices import (
     devices_added_up,
@@ -85,34 +84,26 @@ def mistakes_of(world: SimulatedCluster, pod: Pod, *states: CauseKind) -> Iterat
     return (mistake for row in rows for mistake in row.find(case))
 
 
-def main_mistake(world: SimulatedCluster, pod: Pod, found: Explanation) -> Mistake | None:
-    """Return the misconfiguration that is the root cause behind the pod's explanation *found*, or None.
+def with_main_mistake(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> Diagnosis:
+    """Make the misconfiguration that is behind the pod's diagnosis *found* its main cause, if there is one.
 
     For example, a broken device plugin is behind a lack of GPUs. No check runs if the pod is about to start, is delayed
     on purpose, or never reached the filters.
     """
     because = found.because
     if because.kind in _SETTLED:
-        return None
+        return found
     resource = "" if because.kind.startswith("quota-") else because.resource
     mistakes = mistakes_of(world, pod, found.state, because.kind)
-    return next((each for each in mistakes if each.resource in ("", resource)), None)
+    mistake = next((each for each in mistakes if each.resource in ("", resource)), None)
+    return with_mistake(found, pod, mistake) if mistake else found
 
 
-def is_before_remedies(mistake: Mistake, remedies: Sequence[Remedy]) -> bool:
-    """Return True if the advice for a detected *mistake* should be shown before the simulated remedies in *remedies*.
-
-    That is the case if the mistake has no fix that can be simulated. It is also the case if a device plugin is broken
-    and the best remedy only works around it, for example by adding a node.
-    """
-    is_broken = any(each.kind == "mend" for each in mistake.candidates)
-    return not mistake.candidates or (is_broken and not any("mend" in each.kinds for each in remedies[:1]))
-
-
-def with_mistake(found: Explanation, pod: Pod, mistake: Mistake) -> Explanation:
-    """Return the pod's explanation *found* with the detected *mistake* as its main cause, in the first sentence."""
+def with_mistake(found: Diagnosis, pod: Pod, mistake: Mistake) -> Diagnosis:
+    """Return the pod's diagnosis *found* with the detected *mistake* as its main cause, in the first sentence."""
     because = Because(mistake.because) if mistake.because else found.because
-    found = replace(found, usual_fix=None)  # it was for the cause that the filters give
+    root_cause = RootCause(frozenset(each.kind for each in mistake.candidates), mistake.is_prior)
+    found = replace(found, root_cause=root_cause, usual_fix=None)  # a usual fix was for the cause that the filters give
     finding = Finding(mistake.clause, mistake.advice, command=mistake.command)
     if found.state == "bound":
         return on_its_node(found, pod, finding)

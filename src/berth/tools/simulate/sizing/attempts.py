@@ -20,9 +20,10 @@ from berth.core.config.effective import EffectiveConfig
 from berth.simulated.controllers.pods import belongs_to_node
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_api_server import key_in_store
-from berth.tools.explain.cause_sentences import with_finding
-from berth.tools.explain.document import Because, Explanation
-from berth.tools.explain.explanation import explain
+from berth.tools.explain.cause_sentences import cause_text
+from berth.tools.explain.diagnosis import Diagnosis, with_finding
+from berth.tools.explain.document import Because
+from berth.tools.explain.explanation import diagnose
 from berth.tools.explain.formatting import Viewer, amount_text, quantity_like
 from berth.tools.explain.nodes.free_resources import FIT
 from berth.tools.simulate.owners import Owners
@@ -287,7 +288,7 @@ class Attempt:
         dry_runs = self.world.scheduler.dry_runs()
         unplaced = []
         for workload, alike in self.by_workload(pods).items():
-            found = explain(dry_runs, alike[0], viewer=_VIEWER, with_queue=False)
+            found = diagnose(dry_runs, alike[0], viewer=_VIEWER, with_queue=False)
             cause = _VOLUME_STAYS if self._has_volume_in(alike[0], failed_zones) else _cause_of(found)
             unplaced.append(Unplaced(workload, len(alike), found.because.kind, cause))
         return unplaced
@@ -308,18 +309,18 @@ def worst_of_each(unplaced: Iterable[Unplaced]) -> list[Unplaced]:
     return list(worst.values())
 
 
-def _cause_of(found: Explanation) -> str:
+def _cause_of(found: Diagnosis) -> str:
     """Return a pending pod's cause. That of an oversized pod omits what the other pods happen to leave free."""
     lack = found.because
     if lack.kind == "too-large" and lack.asked and lack.largest:
         largest = quantity_like(lack.resource, lack.largest, lack.asked)
         return f"It requests {amount_text(lack.resource, lack.asked)}, but a node has only {largest} available."
     if found.finding and _fits_only_lost_nodes(found):  # that the failed nodes would fit the pod goes without saying
-        return with_finding(found, replace(found.finding, clause="it fits on none of the remaining nodes")).cause
-    return found.cause
+        found = with_finding(found, replace(found.finding, clause="it fits on none of the remaining nodes"))
+    return cause_text(found)
 
 
-def _fits_only_lost_nodes(found: Explanation) -> bool:
+def _fits_only_lost_nodes(found: Diagnosis) -> bool:
     """Return True if some nodes remain, but those that come closest to fitting the pod have failed, and have room."""
     if found.because != Because("taint", subject=UNREACHABLE) or len(found.nodes) <= 1:
         return False
