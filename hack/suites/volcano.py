@@ -223,7 +223,7 @@ def limit(cluster):
     cluster.job("first", "a", a_task("worker", 3))
     first = cluster.runs("first", 3)
     cluster.job("second", "a", a_task("worker", 3))
-    cluster.waits("second", 3, "Queue a is more than Max")
+    cluster.waits("second", 3, "Queue a would exceed its limit")
     cluster.stays(first)
     cluster.api.patch(f"{QUEUES}/a", {"spec": {"capability": {GPU: 6}}})
     cluster.runs("second", 3)

@@ -22,5 +22,5 @@ def a_placeholder(
     obj: JsonObject = msgspec.json.decode(msgspec.json.encode(body))
     if exists:
         obj["metadata"] |= {"uid": body.metadata.name.rpartition("-")[2], "creationTimestamp": "2026-01-01T00:00:00Z"}
-    status = {"nominatedNodeName": node, "message": f"Keeps room for {key}."}
+    status = {"nominatedNodeName": node, "message": f"Reserves resources for {key}."}
     return {"apiVersion": "v1", "kind": "Pod", **obj, "status": status}

@@ -106,7 +106,7 @@ def test_without_a_remedy_two_gpus_block_both_nodes(teams, blocking):
 def test_the_limit_leaves_the_other_team_its_whole_guarantee(teams, oversized):
     teams.start_with(limited_queues())
     teams.starts("vision", "first", requesting(**oversized))
-    assert "is more than Max" in teams.waits("vision", "second", requesting(**oversized))
+    assert "would exceed its limit" in teams.waits("vision", "second", requesting(**oversized))
     teams.starts("speech", "mine", requesting(8, cpu="64", memory="512Gi"))
     assert teams.evicted() == []
 

@@ -93,4 +93,4 @@ def test_a_job_gets_the_reserved_place_for_its_relocated_pod_and_a_repelling_pod
     scene.until("all four are replaced", lambda: len(scene.api.items(BORROWED)) == 7 or None, deadline_s=60)
     scene.until("vision has its guarantee", lambda: len(bound(scene, BORROWED)) == 4 or None)
     notes = notes_of_victims(scene)
-    assert (len(notes), sum("its replacement gets room on" in note for note in notes)) == (4, 1)
+    assert (len(notes), sum("resources are reserved for its replacement on" in note for note in notes)) == (4, 1)

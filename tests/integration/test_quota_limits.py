@@ -46,10 +46,10 @@ def test_a_quota_whose_definition_comes_later_limits_pods_also_after_a_restart(s
 
     (late,) = scene.create(*team_pods("default", 1, prefix="late"))
     scene.start_scheduler(config=CONFIG)
-    refusal = "Pod default/late-0 is rejected in PreFilter because ElasticQuota default is more than Max"
+    refusal = "Pod default/late-0 is rejected because ElasticQuota default would exceed its limit"
     scene.unschedulable("late-0", refusal)
     assert condition_of(scene.pod("late-0"), "PodScheduled")["reason"] == "WaitingForQuota"
-    assert scene.event("FailedScheduling", late)["note"] == f"{refusal}: {GPU} 2 of 2 used, 1 asked"
+    assert scene.event("FailedScheduling", late)["note"] == f"{refusal}: 2 of 2 {GPU} in use, 1 more requested"
 
     scene.delete_pod("early-0")
     scene.bound("late-0")

@@ -80,7 +80,7 @@ def test_a_gang_starts_when_its_queue_allows_it(scene, requests):
 
     scene.create(a_node("a", cpu="8"), *members(FORM, "g", 3, cpu="1", schedulerName="volcano"))
     events = "/apis/events.k8s.io/v1/namespaces/default/events"
-    scene.until("the limit is named", lambda: any("of 2 used" in each["note"] for each in scene.api.items(events)))
+    scene.until("the limit is named", lambda: any("of 2 cpu in" in each["note"] for each in scene.api.items(events)))
     assert scene.placements() == {}
 
     scene.api.patch(f"{QUEUES}/team", {"spec": {"capability": {"cpu": 3}}})

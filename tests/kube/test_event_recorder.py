@@ -100,7 +100,7 @@ async def test_repetitions_become_a_series_that_is_sent_once_and_then_only_count
 
 
 NOTES = {
-    "another cause is a new event": ("its PodGroup is missing", "Room is held for it.", "POST"),
+    "another cause is a new event": ("its PodGroup is missing", "Resources are reserved for it.", "POST"),
     "another resource is a new event": ("1 Insufficient cpu.", "1 Insufficient memory.", "POST"),
     "other quantities are not": ("memory 512Mi of 4Gi used", "memory 1.5Gi of 4Gi used", "PATCH"),
     "another time is not": ("since 2026-01-01T00:10:00Z", "since 2026-01-02T07:00:00Z", "PATCH"),

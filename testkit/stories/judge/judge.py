@@ -328,7 +328,7 @@ class Judge:
             self._end_preemptions()
             self._failed_s[uid] = self._clock()
             self._failures.append(Failure(uid, "nodes are available" in note, frozenset(self.insight.placed())))
-            if self.judges_turns and "Room is held for the waiting" in note:
+            if self.judges_turns and "Resources are reserved for the waiting" in note:
                 snapshot = self.snapshot()
                 self.note(
                     judge_blocked_by_reservation(snapshot, snapshot.pods[uid], self._nominations, self.insight.placed())

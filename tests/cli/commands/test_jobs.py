@@ -74,8 +74,8 @@ def test_a_gang_with_a_succeeded_member_runs(listed):
 
 CAUSES = {
     "larger than any node": job("b", "j", 1, 9),
-    "queue at its limit": job("b", "j", 7),
-    "queue refuses it": job("c", "j"),
+    "would exceed its queue's limit": job("b", "j", 7),
+    "rejected by its queue": job("c", "j"),
     "lacks 1 of 3 members": job("b", "j", 2, minimum=3),
     "held by a gate": job("b", "j", schedulingGates=[{"name": "example.com/wait"}]),
     "no suitable node": job("b", "j", nodeSelector={"pool": "none"}),

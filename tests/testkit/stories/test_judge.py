@@ -230,7 +230,7 @@ def test_a_reservation_that_was_given_up_keeps_nothing():
 @pytest.mark.parametrize(("nodes", "is_excused"), [("n0", False), ("n0, n1", True)])
 def test_a_reservation_excuses_only_the_wait_for_its_own_resources(nodes, is_excused):
     world = holding(nodes, pods("x", "team-a"))
-    world.tell("x-0", "FailedScheduling", "Room is held for the waiting pod team-a/big-0.")
+    world.tell("x-0", "FailedScheduling", "Resources are reserved for the waiting pod team-a/big-0.")
     excuses = Excuses()
     at_rest = [each.rule for each in world.judge.at_rest(excuses) if each.rule != "Q8"]
     assert world.broken() + at_rest == ([] if is_excused else ["kept out", "Q4"])

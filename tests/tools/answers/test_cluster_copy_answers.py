@@ -438,7 +438,7 @@ STATEFUL_SET = "apps/v1", "StatefulSet"
 LEADER_WORKER_SET = "leaderworkerset.x-k8s.io/v1", "LeaderWorkerSet"
 VOLCANO_JOB = "batch.volcano.sh/v1alpha1", "Job"
 TAINTED = a_node("n", cpu="2", taints=[a_taint("team")])
-RECLAIMED = "Preempted by pod 1 on node n: a asked back 1 GPU that b borrowed"
+RECLAIMED = "Preempted by pod 1 on node n: a reclaimed 1 GPU that b borrowed"
 
 
 def below(obj, version, kind, name):

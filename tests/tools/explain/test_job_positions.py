@@ -103,7 +103,9 @@ def test_a_shared_queue_counts_other_namespaces_or_gives_no_position():
 def test_every_view_tells_a_job_above_the_limit_from_one_that_waits_for_quota(size):
     world = played(*LIMITED, job("a", "huge", *size), job("a", "exact", 4))
     for found in (of_leader(world), of_copy(world), jobs_in_copy(Views(world).tenant("a").world, world.now_s)):
-        assert [(it.name, it.cause) for it in found.jobs if it.exceeds_limit] == [("job/huge", "queue at its limit")]
+        assert [(it.name, it.cause) for it in found.jobs if it.exceeds_limit] == [
+            ("job/huge", "would exceed its queue's limit")
+        ]
         assert jobs_text(found, with_namespaces=False).count("waits: larger than its queue's limit") == 1
 
 
@@ -153,4 +155,6 @@ def test_a_job_waits_only_behind_one_with_an_earlier_position(priority, cause):
 )
 def test_jobs_that_fit_only_alone_compete(pods, gpus, limit, resource):
     found = jobs_of(NODE, a_gpu_node("m", 8), a_quota("a", 8, limit), *team_pods("a", pods, gpus))
-    assert {(each.cause, each.competes_for, each.running) for each in found.values()} == {("fits now", resource, ())}
+    assert {(each.cause, each.competes_for, each.running) for each in found.values()} == {
+        ("not scheduled yet; it fits", resource, ())
+    }

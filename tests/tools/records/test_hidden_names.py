@@ -42,7 +42,7 @@ SHAPES = {
     "a version": "1.2.3-mark{}x",
     "an amount": "5mark{}x",
     "an address": "https://mark{}x:443",
-    "a cause of a wait": "Room is held for the waiting pod mark{}x of another namespace.",
+    "a cause of a wait": "Resources are reserved for the waiting pod mark{}x of another namespace.",
     "a missing resource": "The nodes that suit it are too small or too few, even when they are empty: "
     "no suitable node has 2 mark{}x/chip left after its DaemonSets.",
     "a group's key": "mark{}x:a/b",

@@ -57,13 +57,13 @@ def blocked_by_group_reservation(pod: Keyed, group: str, note: str) -> None:
     """Log that a pod is blocked by the reservation of a group. kube-scheduler has no such line."""
     if _LOG.isEnabledFor(V2):
         pairs = {"pod": ref(pod), "keptFor": ObjectRef.of_key(group), "note": note}
-        write(_LOG, V2, "Room is kept for a pod group", pairs)
+        write(_LOG, V2, "Resources are reserved for a pod group", pairs)
 
 
 def starvation_reservation_changed(pod: Keyed, reason: str, note: str) -> None:
     """Log that a starvation reservation was created or abandoned. kube-scheduler has no such line."""
     if _LOG.isEnabledFor(V2):
-        write(_LOG, V2, "Held room has changed", {"pod": ref(pod), "reason": reason, "note": note})
+        write(_LOG, V2, "Starvation reservation has changed", {"pod": ref(pod), "reason": reason, "note": note})
 
 
 def group_ignored(pod: Keyed, note: str) -> None:

@@ -18,7 +18,7 @@ _CHECK_EVERY_S: Final = 5.0  # short beside the time below
 _TOLERATED_S: Final = 30.0  # a restart of the API server takes less, and each failed request is logged anyway
 _EFFECTS_IF_REFUSED: Final = {
     "nodes": "pods may go to nodes that are cordoned or deleted",
-    "pods": "new pods wait, and freed room stays unused",
+    "pods": "new pods wait, and freed resources stay unused",
 }
 
 

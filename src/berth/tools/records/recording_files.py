@@ -19,7 +19,7 @@ from berth.simulated.worlds.snapshot import InputError
 from berth.tools.records.encoding import decode_line
 from berth.tools.records.input_budget import InputBudget
 from berth.tools.records.lines import Header, Line, ManifestLine, StateEnd
-from berth.tools.records.migrations import migrated_line
+from berth.tools.records.migrations import migrated_line, with_current_decision
 
 _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
 _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%fZ.jsonl.zst"
@@ -68,7 +68,7 @@ class RecordingFile(NamedTuple):
                     if not has_state or isinstance(line, ManifestLine):
                         budget.spend("objects", 1, self.place)
                     has_state = has_state or isinstance(line, StateEnd)
-                    yield number, line
+                    yield number, with_current_decision(line, header)
                     number += 1
         except OSError as error:
             raise RecordingError(f"{self.place}: {error.strerror or error}") from error

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from berth.api.json_objects import parse_time
-from berth.tools.explain.batch.brief_causes import FITS
+from berth.tools.explain.batch.brief_causes import AT_LIMIT, FITS
 from berth.tools.explain.batch.jobs import JobEntry, Jobs, JobWithoutPods
 from berth.tools.explain.formatting import counted, duration_text, resource_text
 from berth.tools.explain.standard_terms import in_standard_terms
@@ -138,7 +138,7 @@ def _age(job: JobEntry, now_s: float) -> str:
 
 
 def _cause(job: JobEntry) -> str:
-    if job.exceeds_limit and job.cause == "queue at its limit":
+    if job.exceeds_limit and job.cause == AT_LIMIT:
         return "larger than its queue's limit"
     if job.competes_for:
         return f"not scheduled yet; competes for {resource_text(job.competes_for)}"

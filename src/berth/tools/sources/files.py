@@ -28,6 +28,7 @@ from berth.simulated.worlds.snapshot import (
 from berth.simulated.worlds.workload_sizes import check_pods
 from berth.tools.explain.formatting import counted, listed
 from berth.tools.records.input_budget import InputBudget
+from berth.tools.records.migrations import with_current_messages
 from berth.tools.records.point_in_time import Moment, moment_of, read_moment
 from berth.tools.records.recording_files import FIRST_BYTES, is_recording
 from berth.tools.sources.archives import files_in_archive, files_in_folder, is_archive
@@ -81,7 +82,7 @@ def joined(
     if not (lazy_running_pods and _are_distinct_exports(sources)):
         sources = list(map(with_all_manifests, sources))
     sources = list(map(with_placeholders_apart, on_common_timeline(sources)))
-    objects = [obj for each in sources for obj in each.objects if obj["kind"] != "Event"]
+    objects = [with_current_messages(obj) for each in sources for obj in each.objects if obj["kind"] != "Event"]
     skipped = [part for each in sources for part in each.skipped]
     missing_uids = note_on_missing_uids(objects)
     if _are_manifests_only(sources, objects):
@@ -94,7 +95,7 @@ def joined(
         max(sources, key=lambda each: (each.config is not None, each.version is not None)),
         objects=list(without_stale_owners(objects)),
         running=[pod for each in sources for pod in each.running],
-        events=_events_of(sources),
+        events=list(map(with_current_messages, _events_of(sources))),
         now_s=_time_of_newest(sources),
         origin=", ".join(each.origin for each in sources),
         notes=tuple(dict.fromkeys(notes)),

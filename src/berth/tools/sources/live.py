@@ -28,6 +28,7 @@ from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import InputError, KueueLists, Snapshot
 from berth.tools.explain.workloads.missing_pods import lacks_pods_silently
+from berth.tools.records.migrations import with_current_messages
 from berth.tools.sources import legacy_dra_versions
 from berth.tools.sources.operator_kinds import job_reference
 from berth.tools.sources.owner_reader import OWNERS_TIMEOUT_S, OwnerReader
@@ -136,11 +137,11 @@ async def read_namespace(session: Api, namespace: str, pod_name: str = "", asked
         objects.append(trimmed(decoded_body(await session.request("GET", path), path)))
     listed = {kind.plural for kind in _namespaced(wanted)} - {kind.plural for kind in denied}
     return Snapshot(
-        _oldest_first(objects + await lists.owners(asked, objects, ())),
+        _oldest_first(map(with_current_messages, objects + await lists.owners(asked, objects, ()))),
         time.time(),
         version.release,
         origin=f"{_ORIGIN}, only the namespace {namespace}",
-        events=await lists.events([namespace], asked),
+        events=list(map(with_current_messages, await lists.events([namespace], asked))),
         refused={kind.plural: (namespace,) if kind.plural in listed else () for kind in wanted},
         skipped=lists.skipped,
         kueue=await lists.kueue([namespace]),

@@ -225,7 +225,7 @@ REFUSALS = {
     "is missing": (FORM.queue("other"), "queue team does not exist"),
     "is closed": ({**FORM.queue("team"), "status": {"state": "Closed"}}, "queue team is closed"),
     "is for others": (FORM.queue("team", {"berth.dev/namespaces": "lab"}), "does not allow the namespace default"),
-    "is too small": (FORM.queue("team", capability={"cpu": 1}), "cpu 0 of 1 used, 2 asked"),
+    "is too small": (FORM.queue("team", capability={"cpu": 1}), "0 of 1 cpu in use, 2 more requested"),
 }
 
 

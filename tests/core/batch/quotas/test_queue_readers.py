@@ -187,12 +187,17 @@ def test_strict_counts_what_a_list_leaves_out_as_zero_and_lends_only_guarantees(
     cluster = a_team_cluster(quota(min={"cpu": 2}, max={"cpu": 8, "pods": 1}), quota("b", min={"cpu": 2}), strict=True)
     quotas = quotas_of(cluster)
     assert quotas.limits.over_limit(asks(cluster, cpu="1")) is None
-    assert quotas.limits.over_limit(asks(cluster, cpu="1", memory="1Gi")).numbers == "memory 0 of 0 used, 1Gi asked"
+    assert (
+        quotas.limits.over_limit(asks(cluster, cpu="1", memory="1Gi")).numbers
+        == "0 of 0 memory in use, 1Gi more requested"
+    )
     assert quotas.limits.over_total(asks(cluster, cpu="1")) is None
-    assert quotas.limits.over_total(asks(cluster, "b", cpu="2")).numbers == "cpu 3 of 4 used, 2 asked"
+    assert quotas.limits.over_total(asks(cluster, "b", cpu="2")).numbers == "3 of 4 cpu in use, 2 more requested"
     assert quotas.limits.over_total(asks(cluster, "b", cpu="2"), without=["uid-of-a-old"]) is None
     assert not quotas.guarantees.is_within_guarantee(asks(cluster, "b", cpu="1", memory="1Gi"))
     quotas.switch(ELASTIC, strict=False)
     assert quotas.limits.over_total(asks(cluster, "b", cpu="2")) is None
     assert quotas.guarantees.is_within_guarantee(asks(cluster, "b", cpu="1", memory="1Gi"))
-    assert quotas.limits.over_limit(asks(cluster, cpu="1", memory="1Gi")).numbers == "pods 1 of 1 used, 1 asked"
+    assert (
+        quotas.limits.over_limit(asks(cluster, cpu="1", memory="1Gi")).numbers == "1 of 1 pods in use, 1 more requested"
+    )

@@ -16,7 +16,7 @@ def teams():
 
 def excess(teams, unit, *without):
     found = teams.quotas.limits.over_limit(unit, [pod.uid for pod in without])
-    return found and f"{found.queue.name}: {found.numbers.removeprefix(GPU + ' ')}"
+    return found and f"{found.queue.name}: {found.numbers.replace(f' {GPU}', '')}"
 
 
 def test_a_limit_applies_at_each_level_and_only_for_what_a_unit_asks(teams):
@@ -26,11 +26,11 @@ def test_a_limit_applies_at_each_level_and_only_for_what_a_unit_asks(teams):
     own = teams.run("a", "own", 2)
     other = teams.run("b", "other", 3)
     assert excess(teams, teams.asks("a", 1)) is None
-    assert excess(teams, teams.asks("a", 2)) == "org: 5 of 6 used, 2 asked"
-    assert excess(teams, teams.asks("a", 3), other) == "a: 2 of 4 used, 3 asked"
+    assert excess(teams, teams.asks("a", 2)) == "org: 5 of 6 in use, 2 more requested"
+    assert excess(teams, teams.asks("a", 3), other) == "a: 2 of 4 in use, 3 more requested"
     assert excess(teams, teams.asks("a", 3), own) is None
     gang = teams.unit(a_queued_pod("a", "m0"), a_queued_pod("a", "m1"))
-    assert excess(teams, gang) == "org: 5 of 6 used, 2 asked"
+    assert excess(teams, gang) == "org: 5 of 6 in use, 2 more requested"
     teams.queue("org", limit=1)
     assert excess(teams, teams.asks("a", 0, cpu="1")) is None
 
@@ -39,7 +39,7 @@ def test_a_terminating_pod_counts_only_for_the_limit(teams):
     teams.queue("a", 4, 4)
     teams.cluster.update_pod(terminating(teams.run("a", "p", 4)))
     assert teams.quotas.guarantees.is_within_guarantee(teams.asks("a", 4))
-    assert excess(teams, teams.asks("a")) == "a: 4 of 4 used, 1 asked"
+    assert excess(teams, teams.asks("a")) == "a: 4 of 4 in use, 1 more requested"
 
 
 def test_a_nomination_counts_against_others_and_once_for_its_own_pod(teams):
@@ -47,13 +47,13 @@ def test_a_nomination_counts_against_others_and_once_for_its_own_pod(teams):
     first, second = (a_queued_pod("a", name, 2) for name in "xy")
     teams.promise(first)
     teams.promise(second)
-    assert excess(teams, teams.asks("a")) == "a: 4 of 4 used, 1 asked"
+    assert excess(teams, teams.asks("a")) == "a: 4 of 4 in use, 1 more requested"
     assert not teams.quotas.guarantees.is_within_guarantee(teams.asks("a"))
     assert teams.quotas.guarantees.is_within_guarantee(teams.unit(first))
     teams.queue("a", limit=2)
     assert excess(teams, teams.unit(first)) is None
     teams.cluster.assume(teams.cluster.info(first), "n")
-    assert excess(teams, teams.unit(second)) == "a: 2 of 2 used, 2 asked"
+    assert excess(teams, teams.unit(second)) == "a: 2 of 2 in use, 2 more requested"
 
 
 def test_a_virtual_pod_does_not_count(teams):
@@ -124,12 +124,12 @@ def test_an_idle_reserve_is_not_lent(teams):
     teams.run("b", "p", 10)
     teams.run("none", "without-queue", 1)
     assert excess(teams, teams.asks("b", 1)) is None
-    assert excess(teams, teams.asks("b", 2)) == ": 11 of 12 used, 2 asked"
+    assert excess(teams, teams.asks("b", 2)) == ": 11 of 12 in use, 2 more requested"
     assert teams.quotas.limits.over_limit(teams.asks("b", 2)).rule is Rule.RESERVED
     assert excess(teams, teams.asks("a", 5)) is None
     assert excess(teams, teams.asks("c", 4)) is None
     teams.run("a", "own", 3)
-    assert excess(teams, teams.asks("b", 2)) == ": 14 of 15 used, 2 asked"
+    assert excess(teams, teams.asks("b", 2)) == ": 14 of 15 in use, 2 more requested"
 
 
 def test_the_reserve_of_a_parent_includes_those_of_its_children(teams):
@@ -137,9 +137,9 @@ def test_the_reserve_of_a_parent_includes_those_of_its_children(teams):
     teams.queue("a", reserved=4, parent="org")
     teams.queue("sibling", parent="org")
     teams.queue("far")
-    assert excess(teams, teams.asks("far", 11)) == ": 0 of 10 used, 11 asked"
+    assert excess(teams, teams.asks("far", 11)) == ": 0 of 10 in use, 11 more requested"
     assert excess(teams, teams.asks("sibling", 12)) is None
-    assert excess(teams, teams.asks("sibling", 13)) == ": 0 of 12 used, 13 asked"
+    assert excess(teams, teams.asks("sibling", 13)) == ": 0 of 12 in use, 13 more requested"
 
 
 REFUSALS = {

@@ -61,7 +61,7 @@ def test_a_high_priority_evicts_no_guaranteed_pod_and_the_message_says_why_once(
     teams.arrive(a_team_pod("b", "urgent", 2, priority=1000))
     assert teams.evicted == []
     assert teams.notes["urgent"].count("preemption:") == 1
-    assert teams.notes["urgent"].endswith(f"Queue b would exceed its guarantee of 1 {GPU}, so it cannot ask room back.")
+    assert teams.notes["urgent"].endswith(f"Queue b would exceed its guarantee of 1 {GPU}, so it cannot reclaim.")
 
 
 @pytest.mark.parametrize("are_deletions_slow", [False, True])
@@ -159,7 +159,7 @@ def test_pods_outside_the_rules_of_queues(victim, taker, is_evicted):
     teams = Teams(1, a=0, b=1).arrive(a_team_pod(victim[0], "victim", priority=victim[1]))
     teams.arrive(a_team_pod(taker[0], "taker", priority=taker[1]))
     assert teams.evicted == ["victim"] * is_evicted
-    assert "asked back" not in teams.notes["victim"]
+    assert "reclaimed" not in teams.notes["victim"]
 
 
 def test_a_pod_that_never_preempts_does_not_reclaim():
@@ -184,7 +184,7 @@ def test_the_victim_and_the_observer_hear_who_reclaimed_what(monkeypatch):
     reclaimed = []
     monkeypatch.setattr(teams.parts.observer, "pod_reclaimed", lambda *queues: reclaimed.append(queues))
     teams.arrive(a_team_pod("b", "due", {GPU: 1, "cpu": 1}))
-    note = f"b asked back 2 {GPU} that a borrowed"
+    note = f"b reclaimed 2 {GPU} that a borrowed"
     assert teams.notes["victim"].endswith(f"on node n0: {note}")
     assert f"default-scheduler: {note}" in [each.get("message") for each in teams.status("victim")["conditions"]]
     assert reclaimed == [("a", "b")]
@@ -229,7 +229,7 @@ def test_a_higher_priority_guaranteed_pod_takes_the_place_of_no_borrowed_one():
     teams = Teams(2, 2, a=2, b=2)
     spread(spread(teams, "high", ["n0", "n1"], priority=9), "low", ["n0", "n1"]).arrive(a_team_pod("b", "due", 2))
     assert teams.evicted == []
-    assert "borrowed pods of other queues do not free enough room on a suitable node" in teams.notes["due"]
+    assert "borrowed pods of other queues do not free enough resources on a suitable node" in teams.notes["due"]
 
 
 # -- the promise ------------------------------------------------------------------------------------------------------

@@ -223,6 +223,6 @@ def test_a_place_is_released_if_no_replacement_comes():
     advance(world, 600)
     assert runs(world, "filler") == 0
     (pod,) = [each for each in world.waiting() if each.metadata.namespace == "third"][:1]
-    assert "Room is kept for the replacement of the evicted pod" in pod.status.conditions[0].message
+    assert "Resources are reserved for the replacement of the evicted pod" in pod.status.conditions[0].message
     advance(world, 120)
     assert runs(world, "filler") == 3

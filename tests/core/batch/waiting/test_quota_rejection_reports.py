@@ -2,7 +2,7 @@
 
 import pytest
 from testkit.gpu_teams import job, played, queue
-from testkit.live.quotas import a_gpu_node
+from testkit.live.quotas import GPU, a_gpu_node
 
 from berth.api.json_objects import merge_patch
 from berth.tools.explain.messages.last_attempt import last_message
@@ -30,7 +30,7 @@ def test_all_jobs_report_a_new_limit(make, limited, old, new):
     world = played(a_gpu_node("n", 16), *queues, job("a", "busy", 1, 4), *jobs)
     world.apply(queue(limited, capability=new))
     world.run(15)
-    assert {f"of {new} used" in message for message in messages(world)} == {True}
+    assert {f"of {new} {GPU} in use" in message for message in messages(world)} == {True}
 
 
 @pytest.mark.parametrize("make", [single, gang])
@@ -40,10 +40,10 @@ def test_a_parked_job_reports_a_limit_that_does_not_concern_the_job_ahead(make):
     assert "waits behind" in messages(world, "large")[0]
     world.apply(queue("a", capability=4))
     world.run(15)
-    assert "of 4 used" in messages(world, "large")[0]
+    assert f"of 4 {GPU} in use" in messages(world, "large")[0]
     world.apply(queue("a", capability=8))
     world.run(15)
-    assert "of 4 used" not in messages(world, "large")[0]
+    assert f"of 4 {GPU} in use" not in messages(world, "large")[0]
 
 
 @pytest.mark.parametrize(
@@ -52,4 +52,4 @@ def test_a_parked_job_reports_a_limit_that_does_not_concern_the_job_ahead(make):
 def test_no_pod_is_written_for(change):
     jobs = single("a", "large", 6), single("a", "busy", 2)
     world = played(a_gpu_node("n", 8), queue("a", capability=4), queue("b"), *jobs, change)
-    assert "0 of 4 used" in messages(world)[0]
+    assert f"0 of 4 {GPU} in use" in messages(world)[0]

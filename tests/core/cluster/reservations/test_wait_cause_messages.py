@@ -35,17 +35,23 @@ def test_a_cause_is_read_back_and_can_be_removed(kind, name):
     ("message", "cause"),
     [
         (MESSAGE, None),
-        ("Room is held for it no more, because 1 pod(s) on n did not end: a/b", None),
+        ("Resources are no longer reserved for it, because 1 pod(s) on n did not end: a/b", None),
         (
-            "1 of 2 members found a node; room is held for it on n1 since 2027-01-01T05:09:07Z",
+            "1 of 2 members found a node; resources are reserved for it on n1 since 2027-01-01T05:09:07Z",
             WaitCause(WaitKind.OWN_RESERVATION),
         ),
         (
-            f"{MESSAGE} Room is held for the waiting pod a/big. It waits behind the older pod j0, which is no larger.",
+            (
+                f"{MESSAGE} Resources are reserved for the waiting pod a/big. "
+                "It waits behind the older pod j0, which is no larger."
+            ),
             WaitCause(WaitKind.BEHIND, "pod j0"),
         ),
         (
-            "Pod a/p is rejected because quota is held for the waiting PodGroup a/g: cpu 8 of 8 used, 1 asked",
+            (
+                "Pod a/p is rejected because quota is reserved for the waiting PodGroup a/g: "
+                "8 of 8 cpu in use, 1 more requested"
+            ),
             WaitCause(WaitKind.QUOTA_RESERVATION, "PodGroup a/g"),
         ),
     ],

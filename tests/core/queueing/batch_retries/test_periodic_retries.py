@@ -72,9 +72,9 @@ def test_a_message_stops_naming_a_reservation_that_has_no_free_resources_left():
     teams = shared((3, {}), held_room={"forGangsAfter": "2s", "forPodsAfter": "0s"})
     teams.arrive(a_quota("old", 0), running("one", "n0"), running("two", "n0"), *gang("b", "large", 3)).settle(3)
     teams.arrive(a_team_pod("b", "waits"))
-    assert "Room is held for" in message(teams, "waits")
+    assert "Resources are reserved for" in message(teams, "waits")
     teams.arrive(running("foreign", "n0")).settle(INTERVAL_S)
-    assert "held" not in message(teams, "waits")
+    assert "reserved" not in message(teams, "waits")
 
 
 def test_a_job_that_a_filter_without_a_count_has_rejected_keeps_its_retry():

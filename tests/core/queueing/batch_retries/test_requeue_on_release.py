@@ -187,13 +187,13 @@ def test_a_message_names_a_reservation_from_its_first_free_gpu_to_its_end(for_po
     teams.arrive(*large).settle(3).arrive(
         a_team_pod("a", "small"), a_team_pod("b", "rival"), a_team_pod("c", "huge", 4)
     )
-    assert "held" not in message(teams, "small")
+    assert "reserved" not in message(teams, "small")
     assert tried_after_end_of(teams, "p0") == ["large", "rival", "small"]
-    assert "Room is held for" in message(teams, "small")
+    assert "Resources are reserved for" in message(teams, "small")
     assert tried_after_end_of(teams, "p1") == ["large"]  # it is due, so it looks for victims
     tried_after_end_of(teams, "p2")
     assert len(teams.bound("large")) == 3
-    assert "held" not in message(teams, "small") + message(teams, "huge")
+    assert "reserved" not in message(teams, "small") + message(teams, "huge")
 
 
 def test_equal_jobs_of_all_teams_share_one_count(monkeypatch):
@@ -240,7 +240,7 @@ def test_each_job_hears_of_a_reservation_but_not_all_at_once():
         teams.schedule_one()
     assert sum(attempts(teams)[name] > before[name] for name in names) == 12
     teams.settle(2)
-    assert all("Room is held for" in message(teams, name) for name in names)
+    assert all("Resources are reserved for" in message(teams, name) for name in names)
 
 
 def test_a_team_that_has_submitted_many_gangs_keeps_its_position(monkeypatch):

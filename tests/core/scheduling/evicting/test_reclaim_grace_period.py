@@ -242,6 +242,20 @@ def test_a_new_leader_finishes_the_eviction_of_a_gang_with_the_same_period(team,
     assert teams.settle(2).requested_s == {"old-0": requested_s, "old-1": requested_s}
 
 
+def test_a_new_leader_caps_the_period_of_a_victim_that_release_0_10_has_marked():
+    teams = StuckTeams()
+    teams.arrive(*teams.job("a", "old", 2, terminationGracePeriodSeconds=DAY_S))
+    teams.holds = lambda request: isinstance(request, DeletePod) and bool(teams.evicted)
+    with pytest.MonkeyPatch.context() as release:
+        release.setattr("berth.core.batch.reclaim.reclaim_messages.RECLAIMED", " asked back ")
+        teams.arrive(preemptor := a_team_pod("b", "new", priority=10))
+    assert len(teams.evicted) == 1
+    teams.delete(preemptor)
+    teams.holds = lambda _request: False
+    teams.restart()
+    assert teams.settle(2).requested_s == {"old-0": CAP_S, "old-1": CAP_S}
+
+
 @pytest.mark.parametrize(
     ("old", "new", "requested_s"), [("48h", "10m", CAP_S), ("1h", None, CAP_S), ("10m", "48h", None)]
 )

@@ -49,7 +49,7 @@ def test_people_see_a_placeholder_in_an_event_and_in_the_gauge():
     world = preempting()
     (placeholder,) = world.placeholders()
     assert world.reasons("Placeholder") == ["PlaceholderCreated"]
-    assert any(f"{placeholder.key} keeps room on n1 against other" in note for note in world.notes)
+    assert any(f"{placeholder.key} reserves resources on n1 against other" in note for note in world.notes)
     assert world.scheduler.counts().placeholders == {"preempting": 1, "contested": 0, "passed_over": 0, "binding": 0}
 
 

@@ -66,7 +66,7 @@ status:
   phase: Pending
   conditions:
   - {type: PodScheduled, status: 'False', reason: Unschedulable, message: '0/2 nodes are available: 2 Insufficient nvidia.com/gpu.
-      Room is held for it.'}
+      Resources are reserved for it.'}
 ---
 apiVersion: v1
 kind: Pod
@@ -88,7 +88,7 @@ status:
   phase: Pending
   conditions:
   - {type: PodScheduled, status: 'False', reason: Unschedulable, message: '0/2 nodes are available: 2 Insufficient nvidia.com/gpu.
-      Room is held for it.'}
+      Resources are reserved for it.'}
 ---
 apiVersion: v1
 kind: Pod
@@ -105,4 +105,4 @@ status:
   phase: Pending
   conditions:
   - {type: PodScheduled, status: 'False', reason: Unschedulable, message: '0/2 nodes are available: 2 Insufficient nvidia.com/gpu.
-      Room is held for the waiting PodGroup default/train.'}
+      Resources are reserved for the waiting PodGroup default/train.'}

@@ -53,7 +53,7 @@ def test_a_starvation_reservation_is_the_cause_in_each_view(small):
     assert clauses(world, "small") == {"resources are reserved for the waiting job/train"}
     views = Views(world)
     lists = views.copy, views.dump, views.tenant("a")
-    assert {brief(each, "small") for each in lists} == {"room is held for job/train"}
+    assert {brief(each, "small") for each in lists} == {"resources are reserved for job/train"}
     found = views.about(pods_of(world, "small")[0])
     assert [name for name, each in found.items() if MAY_BE_OLD in each.finding.evidence] == ["copy", "dump", "tenant"]
     assert all("activeDeadlineSeconds" in each.remedy for each in found.values())
@@ -234,7 +234,7 @@ def test_a_dump_shows_the_reservation_and_hides_the_names_in_causes():
     assert {each.node: each.job for each in rooms if each.is_held} == {"n1": "job/train", "n2": "job/train"}
     hidden = HiddenDump(lines_of_dump(world))
     assert b"train" not in hidden.data
-    assert f"room is held for the waiting job/{hidden.rename('train')}".encode() in hidden.data
+    assert f"resources are reserved for the waiting job/{hidden.rename('train')}".encode() in hidden.data
 
 
 @pytest.mark.slow
@@ -278,6 +278,6 @@ def test_a_gang_that_lacks_members_is_not_told_to_wait_for_a_starvation_reservat
     world = played(*HELD, job("a", "half", 2, minimum=4))
     for pod in pods_of(world, "half"):
         about = {"kind": "Pod", "namespace": "a", "name": pod.metadata.name, "uid": pod.uid}
-        note = "It may be waiting because room is held for the waiting job/train, until that starts"
+        note = "It may be waiting because resources are reserved for the waiting job/train, until that starts"
         event = an_object("v1", "Event", "e", namespace="a", reason="RoomKept", message=note, involvedObject=about)
         assert LeaderCauses(world.scheduler.dry_runs(), events=Events([event], [])).read(pod) is None

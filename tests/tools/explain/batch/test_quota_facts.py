@@ -96,7 +96,7 @@ def test_a_pod_within_the_guarantee_learns_that_nobody_borrows():
 
 
 def test_the_last_rejection_is_no_obstacle_once_the_limit_is_higher():
-    message = "Pod a/p is rejected in PreFilter because ElasticQuota a is more than Max: nvidia.com/gpu 0 of 0 used"
+    message = "Pod a/p is rejected because ElasticQuota a would exceed its limit: 0 of 0 nvidia.com/gpu in use"
     status = {"conditions": [{"type": "PodScheduled", "status": "False", "message": message}]}
     pod = merge_patch(a_team_pod("a", "p"), {"metadata": {"uid": "p"}, "status": status})
     assert why("a/p", a_gpu_node("n"), a_quota("a", 1, 1), pod).state == "fits"
@@ -108,7 +108,7 @@ def test_equal_pods_over_the_limit_are_explained_once():
     answers = []
     group_by_cause(dry_runs, world.waiting(), lambda pod: answers.append(diagnose(dry_runs, pod)) or answers[-1])
     assert [(each.pod, each.limits) for each in answers] == [("a/a-1", ())]
-    assert answers[0].message.startswith("Pod a/a-1 is rejected in PreFilter because ElasticQuota a is more than Max")
+    assert answers[0].message.startswith("Pod a/a-1 is rejected because ElasticQuota a would exceed its limit")
 
 
 def test_a_gang_learns_of_its_reservation():

@@ -60,7 +60,7 @@ def test_each_answer_leads_to_the_gap(size, blocking, cause, section):
 
 
 def test_the_page_tells_a_jobs_own_reservation_from_that_of_another_job():
-    assert "for your job" in first_row_for("Room is held for it.")
+    assert "for your job" in first_row_for("Resources are reserved for it.")
 
 
 def test_a_tenant_is_not_sent_to_its_own_affinity():

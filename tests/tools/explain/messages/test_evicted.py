@@ -6,7 +6,7 @@ from berth.tools.explain.messages.events import Events
 from berth.tools.explain.messages.evicted import evicted
 
 PREEMPTION = "Preempted by pod 1 on node n"
-RECLAIM = f"{PREEMPTION}: a asked back 1 GPU that b borrowed"
+RECLAIM = f"{PREEMPTION}: a reclaimed 1 GPU that b borrowed"
 NAMED = "the scheduler default-scheduler preempted it"
 CASES = {
     "kube-scheduler is named": (

@@ -2,12 +2,10 @@
 
 While a nominated pod waits for its victims to terminate, its quota is reserved. Only pods that could preempt it, and
 other nominated pods, may take that quota.
-
-Source: kubernetes-sigs/scheduler-plugins pkg/capacityscheduling, for its two rejection messages.
 """
 
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from berth.api.meta import PodUid
 from berth.api.requests import quantity_text
@@ -16,6 +14,9 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.wait_cause_messages import WaitCause
 from berth.core.cluster.table.changelog import Mark
+
+OVER_LIMIT: Final = "would exceed its limit"
+OVER_ALL_GUARANTEES: Final = "the queues together would exceed the sum of their guarantees"
 
 
 class QuotaRejection(NamedTuple):
@@ -44,15 +45,14 @@ class QuotaRejection(NamedTuple):
         """The rejection reason, followed by the usage, limit and request if a bound is exceeded."""
         if self.excess is None:
             return self.reason
-        held = (
-            f" ({quantity_text(self.excess.resource, self.reserved)} of the use are only held)" if self.reserved else ""
-        )
-        return f"{self.reason}: {self.excess.numbers}{held}"
+        text = f"{self.reason}: {self.excess.numbers}"
+        if self.reserved:
+            return f"{text} (the usage includes {quantity_text(self.excess.resource, self.reserved)} reserved)"
+        return text
 
     def message(self, subject: str = "") -> str:
         """Return the user-facing rejection message. *subject* names what is rejected, by default the first pod."""
-        verb = "is rejected" if self.excess is None or self.reserved else "is rejected in PreFilter"
-        return f"{subject or f'Pod {self.pods[0].key}'} {verb} because {self.explanation}"
+        return f"{subject or f'Pod {self.pods[0].key}'} is rejected because {self.explanation}"
 
 
 def access_rejection(quotas: Quotas, pods: Sequence[PodInfo]) -> QuotaRejection | None:
@@ -80,11 +80,11 @@ def quota_rejection_of(quotas: Quotas, pods: Sequence[PodInfo]) -> QuotaRejectio
 
 def _reason(excess: Excess) -> str:
     if excess.rule is Rule.TOTAL:
-        return "total ElasticQuota used is more than min"
+        return OVER_ALL_GUARANTEES
     if excess.rule is Rule.RESERVED:
         whole = f"{excess.queue.spec.source.kind} {excess.queue.name}" if excess.queue.path else "the cluster"
         return f"the rest of {whole} is reserved for other queues"
-    return f"{excess.queue.spec.source.kind} {excess.queue.name} is more than Max"
+    return f"{excess.queue.spec.source.kind} {excess.queue.name} {OVER_LIMIT}"
 
 
 class QuotaChecks:

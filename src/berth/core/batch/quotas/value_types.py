@@ -60,4 +60,4 @@ class Excess(NamedTuple):
     @property
     def numbers(self) -> str:
         used, asked, limit = (quantity_text(self.resource, amount) for amount in (self.used, self.asked, self.limit))
-        return f"{self.resource} {used} of {limit} used, {asked} asked"
+        return f"{used} of {limit} {self.resource} in use, {asked} more requested"

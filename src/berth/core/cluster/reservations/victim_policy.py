@@ -37,7 +37,8 @@ PodFact = Callable[[PodInfo], float]
 """Reads one number from a pod, such as the time of its scheduling. The number must depend only on the pod."""
 
 PROTECTED_CLASS: Final = ", and a plugin protects the pods of the PriorityClass "  # continues an `Obstacle`
-ASKED_BACK: Final = " asked back "  # in a victim's message, only if another queue has reclaimed the victim's resources
+RECLAIMED: Final = " reclaimed "  # in a victim's message, only if another queue has reclaimed the victim's resources
+RECLAIMED_UP_TO_0_10: Final = " asked back "  # a new leader finishes the evictions that such a release has begun
 
 
 class Preemptor(NamedTuple):

@@ -1,7 +1,7 @@
 """Writes and parses the sentence in a pending pod's message that names a cause which the filters do not report.
 
-The sentence follows kube-scheduler's text, for example "Room is held for the waiting job/train." Only the leader knows
-the reservations, and a tenant can read only the message, so Berth's commands parse the cause from it.
+The sentence follows kube-scheduler's text, for example "Resources are reserved for the waiting job/train." Only the
+leader knows the reservations, and a tenant can read only the message, so Berth's commands parse the cause from it.
 """
 
 import enum
@@ -12,21 +12,22 @@ from typing import Final, NamedTuple
 class WaitKind(enum.Enum):
     """The reasons for a wait, each with its message template.
 
-    The templates must match what earlier releases wrote. If a message matches several, the first listed here wins.
+    A reworded template needs a step in `berth.tools.records.migrations`. If a message matches several templates, the
+    first listed here wins.
     """
 
     TOO_LARGE = "the nodes that suit it are too small or too few, even when they are empty"
     CRASH_LOOP = "its gang is in a crash loop, so it has lost its queue position and may not preempt or reclaim"
     BEHIND = "it waits behind the older {}, which is no larger"
     REFUSED = "the kubelet of {} has refused such pods, so that node is closed to them for a while"
-    OWN_RESERVATION = "room is held for it"
-    QUOTA_RESERVATION = "quota is held for the waiting {}"
-    STARVATION_RESERVATION = "room is held for the waiting {}"
-    LATE_MEMBER_RESERVATION = "room is kept for the late members of {}"
-    RECOVERY_RESERVATION = "room is kept for the lost members of {}"
-    RELOCATION = "room is kept for the replacement of the evicted {}"
+    OWN_RESERVATION = "resources are reserved for it"
+    QUOTA_RESERVATION = "quota is reserved for the waiting {}"
+    STARVATION_RESERVATION = "resources are reserved for the waiting {}"
+    LATE_MEMBER_RESERVATION = "resources are reserved for the late members of {}"
+    RECOVERY_RESERVATION = "resources are reserved for the lost members of {}"
+    RELOCATION = "resources are reserved for the replacement of the evicted {}"
     RESERVED_GUARANTEE = "keeps the rest of its guarantee for an older job"
-    DRIVER_THROTTLE = "would take the room of started jobs' late members, so it waits until the {} has them"
+    DRIVER_THROTTLE = "would take the resources of started jobs' late members, so it waits until the {} has them"
 
 
 RESERVED_FOR_RUNNING_JOB: Final = (WaitKind.LATE_MEMBER_RESERVATION, WaitKind.RECOVERY_RESERVATION, WaitKind.RELOCATION)
@@ -41,7 +42,7 @@ _REASON: Final = re.compile(": ({}|{}|{})".format(NO_TOLERATION, NO_MATCH, OVERS
 _NAME: Final = r"[-.\w]*\w"
 _JOB: Final = rf"(?:pod|PodGroup)(?:(?: {_NAME})?{OF_ANOTHER_NAMESPACE}| {_NAME}(?:/{_NAME})?)|\w+/{_NAME}"
 _PATTERNS: Final = {
-    kind: re.compile(re.escape(kind.value[1:]).replace(r"\{\}", f"({_JOB})") + r"\b(?! no more)") for kind in WaitKind
+    kind: re.compile(re.escape(kind.value[1:]).replace(r"\{\}", f"({_JOB})") + r"\b") for kind in WaitKind
 }
 
 

@@ -20,8 +20,8 @@ PREEMPTION_BY_SCHEDULER: Final = "PreemptionByScheduler"
 NEVER: Final = "Never"
 DISABLED: Final = "not eligible, because the configuration turns preemption off."
 FUTILE: Final = (
-    "not eligible for now, because another scheduler has twice taken the room of the evicted pods, "
-    "which Berth could not hold; see berth doctor."
+    "not eligible for now, because another scheduler has twice taken the resources of the evicted pods, "
+    "which Berth could not reserve; see berth doctor."
 )
 PAUSED: Final = "not eligible for now, because it has evicted pods three times or more without starting."
 # The victims may belong to other tenants, so this message does not quote the API server, which names them.

@@ -460,7 +460,7 @@ class Evictions:
         This is a consistency check of `clear_invalid_nominations`. The result is empty without tenant queues.
         """
         names = self._nominations.nodes() if self._cluster.preemptions.policy.has_queues else ()
-        return [f"{pod.key} is nominated for room that is taken" for pod in self._displaced.displaced_on(names)]
+        return [f"{pod.key} is nominated for resources that are taken" for pod in self._displaced.displaced_on(names)]
 
     def node_deleted(self, name: str) -> None:
         for info in self._ours_on(name):

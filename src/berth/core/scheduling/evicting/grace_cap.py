@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.reservations.victim_policy import ASKED_BACK
+from berth.core.cluster.reservations.victim_policy import RECLAIMED
 from berth.core.framework.preemption.eligibility import new_preemption_condition
 from berth.core.messages.core_events import WriteResult
 from berth.core.messages.instructions import NO_ANSWER, DeletePod, PatchPodStatus, RecordEvent, Write
@@ -46,7 +46,7 @@ async def _delete_again(core: CoreState, waiting: Sequence[PodInfo], borrower: P
     answer = await tasks.write(DeletePod(borrower.pod, grace_period_s=cap_s))
     if answer.result is WriteResult.OK:
         name = waiting[0].pod.spec.scheduler_name
-        note = f"Another queue{ASKED_BACK}what this pod borrowed, so its grace period is shortened to {cap_s}s"
+        note = f"Another queue{RECLAIMED}what this pod borrowed, so its grace period is shortened to {cap_s}s"
         # Without the condition, the pod's gang would get the freed resources reserved, as after a failure.
         condition = new_preemption_condition(borrower.pod, name, note)
         tasks.emit(Write(NO_ANSWER, PatchPodStatus(borrower.pod, condition, urgent=True, only_as_leader=True)))

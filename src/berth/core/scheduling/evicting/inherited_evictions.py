@@ -14,7 +14,7 @@ from typing import Final
 
 from berth.core.cluster.jobs.segments import running_segments
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.reservations.victim_policy import ASKED_BACK
+from berth.core.cluster.reservations.victim_policy import RECLAIMED, RECLAIMED_UP_TO_0_10
 from berth.core.framework.preemption.eligibility import preemption_condition
 from berth.core.messages.core_events import WriteResult
 from berth.core.messages.instructions import DeletePod, RecordEvent
@@ -67,7 +67,8 @@ async def _delete(core: CoreState, victim: PodInfo, refused: RefusedDeletions) -
     await wait_until_fresh(core, [victim])
     tasks = core.tasks
     condition = preemption_condition(victim.pod)
-    is_reclaimed = condition is not None and ASKED_BACK in condition.message
+    message = condition.message if condition else ""
+    is_reclaimed = RECLAIMED in message or RECLAIMED_UP_TO_0_10 in message
     grace_s = core.cluster.preemptions.capped_grace_s(victim.pod, is_reclaimed=is_reclaimed)
     while (answer := await tasks.write(DeletePod(victim.pod, grace_period_s=grace_s))).result is WriteResult.FAILED:
         _LOG.warning("evicting pod %s: %s", victim.key, answer.error)

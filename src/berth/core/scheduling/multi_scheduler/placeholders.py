@@ -60,8 +60,8 @@ class PlaceholderReason(enum.Enum):
     """
 
     PREEMPTING = "it waits for evicted pods to end"
-    CONTESTED = "a pod of that scheduler could take the same room"
-    PASSED_OVER = "that scheduler would take the room that it waits for"
+    CONTESTED = "a pod of that scheduler could take the same resources"
+    PASSED_OVER = "that scheduler would take the resources that it waits for"
     BINDING = "its binding has to wait"
 
 
@@ -393,7 +393,7 @@ class Placeholders:
             return 0.0
         target.written_s = self._tasks.now_s
         # The timestamp makes each patch a real change, so the other scheduler gets an update event.
-        message = f"Keeps room for the pod {target.pod.key}, as of {rfc3339_at(target.written_s)}"
+        message = f"Reserves resources for the pod {target.pod.key}, as of {rfc3339_at(target.written_s)}"
         is_new = target.nominated_s == math.inf
         patch = {"status": {"nominatedNodeName": target.node_name, "message": message}}
         answer = await self._tasks.write(
@@ -408,8 +408,9 @@ class Placeholders:
         elif is_new:
             await self._await_watch(target)
             self._suspended_until_s.pop(target.pod.pod.metadata.namespace, None)
-            note = f"The placeholder {placeholder.key} keeps room on {target.node_name} against {target.scheduler_name}"
-            self._record_event(target, "Normal", "PlaceholderCreated", f"{note}, because {target.reason.value}")
+            place = f"on {target.node_name} against {target.scheduler_name}"
+            note = f"The placeholder {placeholder.key} reserves resources {place}, because {target.reason.value}"
+            self._record_event(target, "Normal", "PlaceholderCreated", note)
         return 0.0
 
     async def _await_watch(self, target: _Target) -> None:
@@ -460,7 +461,7 @@ class Placeholders:
         if namespace not in self._suspended_until_s:
             self._warnings.warn("a placeholder for pod %s was refused; see berth doctor: %s", target.pod.key, cause)
             other = target.scheduler_name
-            note = f"No room is kept against {other} for pods of this namespace; see berth doctor: {cause}"
+            note = f"Nothing is reserved against {other} for pods of this namespace; see berth doctor: {cause}"
             self._record_event(target, "Warning", "PlaceholderRefused", note)
         recent = {name: end_s for name, end_s in self._suspended_until_s.items() if now_s < end_s + 10 * _REJECTED_S}
         self._suspended_until_s = recent | {namespace: now_s + _REJECTED_S}

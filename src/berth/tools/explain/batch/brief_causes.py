@@ -1,4 +1,4 @@
-"""Summarizes why a pod is pending in a few words, such as "queue at its limit", for lists of jobs."""
+"""Summarizes why a pod is pending in a few words, such as "lacks members", for lists of jobs."""
 
 import re
 from collections.abc import Hashable, Iterator
@@ -15,19 +15,21 @@ from berth.tools.explain.facts.job_names import JobNames
 from berth.tools.explain.formatting import resource_text
 from berth.tools.explain.messages.events import Events
 from berth.tools.explain.messages.kueue_rejections import has_kueue_gate
-from berth.tools.explain.messages.last_attempt import last_message
+from berth.tools.explain.messages.last_attempt import OVER_QUOTA, last_message
 from berth.tools.explain.nodes.free_resources import is_larger_than_all_nodes, is_larger_than_suitable_nodes
 
-FITS: Final = "fits now"
+FITS: Final = "not scheduled yet; it fits"
+AT_LIMIT: Final = "would exceed its queue's limit"
 
 _MOST_TRIED: Final = 50  # different pods and gangs; each takes tens of milliseconds in a large cluster
 _NOT_TRIED: Final = "not tried yet"
+_REJECTED_BY_QUEUE: Final = "rejected by its queue"
 _UNKNOWN: Final = "see kubectl why"
 # Pairs of a pattern in a scheduling message and its summary. The first match wins.
 _SUMMARIES: Final = (
-    ("is more than (Max|min)|is reserved for other queues", "queue at its limit"),
-    ("would take the room of started jobs", "behind a started job"),
-    ("is rejected because queue ", "queue refuses it"),
+    (OVER_QUOTA, AT_LIMIT),
+    ("would take the resources of started jobs", "behind a started job"),
+    ("is rejected because queue ", _REJECTED_BY_QUEUE),
     (r"Insufficient (?P<resource>[\w.-]+/[\w.-]*\w)", "too little free {}"),
     (r"Insufficient (?P<resource>[\w-]+)", "too little free {}"),
     ("Too many pods", "nodes are full of pods"),
@@ -35,18 +37,18 @@ _SUMMARIES: Final = (
     ("(?i)volume|free storage|PVC|available disk", "no suitable volume"),
     ("GPU model", "no GPU of an allowed model"),
     ("free ports", "host port is taken"),
-    ("pods? (anti-)?affinity|topology spread", "rules between pods"),
+    ("pods? (anti-)?affinity|topology spread", "pod affinity or topology spread"),
     ("node affinity|node selector|taint|were unschedulable", "no suitable node"),
     ("lacks the plugin NetworkTopology", "needs the plugin NetworkTopology"),
     (REJECTED_BY_PLUGIN, "rejected by a plugin"),
     (r"\d+ members exist|enough sibling pods|waiting for minCount pods", "lacks members"),
     (r"waiting for .* a PodGroup|PodGroup not found|does not exist, \d+ pod", "lacks its PodGroup"),
-    ("(?i)members|minResources|minMember|minCount|pod ?group", "no room for the whole gang"),
+    ("(?i)members|minResources|minMember|minCount|pod ?group", "the whole gang does not fit"),
 )
 
 
 class BriefCauses:
-    """Summarizes why each pending pod is pending, as in "queue at its limit", cheaply enough for a long list of jobs.
+    """Summarizes why each pending pod is pending, as in "lacks members", cheaply enough for a long list of jobs.
 
     A crash loop or a missing toleration that the scheduler has reported wins, because the user must fix it in any case.
     Otherwise the cause comes from the cluster's objects and quotas, or else from the pod's last scheduling message. If
@@ -90,7 +92,7 @@ class BriefCauses:
             lacking = group.missing - sum(1 for _ in group.waiting())
             if lacking > 0:
                 return f"lacks {lacking} of {group.spec.min_count} members"
-        return "room is being freed for it" if pod.status.nominated_node_name else ""
+        return "resources are being freed for it" if pod.status.nominated_node_name else ""
 
     def _of_quotas(self, pod: Pod) -> str:
         dry_runs = self._dry_runs
@@ -102,10 +104,10 @@ class BriefCauses:
         if rejection is None:
             return ""
         if not rejection.excess:
-            return "queue refuses it"
+            return _REJECTED_BY_QUEUE
         if is_larger_than_suitable_nodes(dry_runs.cluster.table, dry_runs.info(pod)):
             return "larger than any suitable node"
-        return "queue at its limit"
+        return AT_LIMIT
 
     def _of_dry_run(self, pod: Pod) -> str:
         dry_runs = self._dry_runs
@@ -119,7 +121,7 @@ class BriefCauses:
             self._tried[key] = FITS if attempt.node_name else _summarize(message)
         self._has_skipped |= key not in self._tried
         summary = self._tried.get(key, _NOT_TRIED)
-        return "fits, but was refused" if summary == FITS and last_message(pod) else summary
+        return "fits, but was rejected" if summary == FITS and last_message(pod) else summary
 
 
 def _summarize(message: str) -> str:

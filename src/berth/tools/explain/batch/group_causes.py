@@ -36,8 +36,8 @@ from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.nodes.timed_waits import with_reported_deferral
 
 _REPEATED_SHORTAGE: Final = re.compile(r"(on a suitable node is \S+) \(\d+ Insufficient [^,()]+\)")
-# The end of a gang's message. The explanation lists it as evidence, in standard terms.
-_NO_RECLAIM: Final = re.compile(r"; Queue [^;]+ cannot ask room back$")
+# The end of a gang's message. The explanation lists it as evidence.
+_NO_RECLAIM: Final = re.compile(r"; Queue [^;]+ cannot reclaim$")
 _GROUP_ADVICE: Final = {
     "no_object": "create the group",
     "quorum": "create the missing members, or lower the group's minimum",

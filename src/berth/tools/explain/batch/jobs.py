@@ -18,6 +18,7 @@ from berth.api.pod import Pod
 from berth.api.quantity import QuantityError, nano_value
 from berth.api.quotas import plain_resource
 from berth.api.workloads import Job
+from berth.core.batch.quotas.limits import OVER_LIMIT
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.missing_members import missing_members
 from berth.core.dry_runs import DryRunScheduler
@@ -30,7 +31,7 @@ from berth.tools.explain.formatting import natural, workload_of
 JOBS_VERSION: Final = 1
 
 _COMPETING: Final = "Each competing job fits alone, but not all fit together. berth simulate shows which would start."
-_LIMIT_REJECTION: Final = re.compile(r"is more than Max: \S+ \S+ of (?P<limit>\S+) used, (?P<asked>\S+) asked")
+_LIMIT_REJECTION: Final = re.compile(rf"{OVER_LIMIT}: \S+ of (?P<limit>\S+) \S+ in use, (?P<asked>\S+) more requested")
 
 
 class JobEntry(Part, frozen=True):

@@ -20,9 +20,7 @@ from berth.tools.explain.standard_terms import in_standard_terms
 CANNOT_EVICT: Final = "it cannot evict other queues' pods"
 PROTECTED_BORROWER: Final = "a queue that uses more than its guarantee is protected by reclaimable: false"
 
-_OVER_GUARANTEE: Final = re.compile(
-    r"Queue \S+ would exceed its guarantee of [^,]+?(, so it cannot ask room back|(?=\. ))"
-)
+_OVER_GUARANTEE: Final = re.compile(r"Queue \S+ would exceed its guarantee of [^,]+?(, so it cannot reclaim|(?=\. ))")
 # Pairs of a pattern in the scheduler's sentence and its replacement. All are applied, in this order.
 _REWORDINGS: Final = (
     (
@@ -36,7 +34,7 @@ _REWORDINGS: Final = (
         "no queue outside that parent has pods that it could evict",
     ),
     (
-        "the borrowed pods of other queues do not free enough room on a suitable node",
+        "the borrowed pods of other queues do not free enough resources on a suitable node",
         "evicting the pods that other queues run beyond their guarantees would not free enough on a suitable node",
     ),
     ("borrowed pods are within", "the pods that other queues run beyond their guarantees are within"),

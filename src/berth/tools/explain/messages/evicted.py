@@ -3,7 +3,7 @@
 from typing import Final
 
 from berth.api.pod import Pod
-from berth.core.cluster.reservations.victim_policy import ASKED_BACK
+from berth.core.cluster.reservations.victim_policy import RECLAIMED
 from berth.core.framework.preemption.eligibility import preemption_condition
 from berth.tools.explain.diagnosis import (
     Diagnosis,
@@ -38,7 +38,7 @@ def evicted(key: str, message: str, detail: str, event: Event | None) -> Diagnos
     """
     advice = _AFTER_PREEMPTION
     evidence: tuple[str, ...] = ()
-    if ASKED_BACK in message:  # a reclaim, which a higher priority would not have prevented
+    if RECLAIMED in message:  # a reclaim, which a higher priority would not have prevented
         advice = _AFTER_RECLAIM
     elif event and event.reporter and event.program != OWN_PROGRAM:
         # The reporter is only a profile's name, and Berth too may have the profile default-scheduler.

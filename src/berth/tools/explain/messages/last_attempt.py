@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError, nano_value
+from berth.core.batch.quotas.limits import OVER_ALL_GUARANTEES, OVER_LIMIT
 from berth.core.batch.reclaim.reclaim_messages import NOT_RECLAIMABLE
 from berth.core.cluster.reservations.wait_cause_messages import WaitKind, cause_in
 from berth.core.framework.preemption.eligibility import DISABLED
@@ -18,10 +19,12 @@ from berth.core.plugins.dynamic_resources.claims import COLLIDED
 from berth.core.scheduling.exports_for_tools import REJECTED_BY_PLUGIN, WAITING_FOR_OTHER_SCHEDULER, WAITING_FOR_WATCH
 from berth.tools.explain.formatting import counted, listed
 
+OVER_QUOTA: Final = f"{OVER_LIMIT}|{OVER_ALL_GUARANTEES}|is reserved for other queues"  # a pattern
+
 _COUNTED: Final = re.compile(r"0/\d+ nodes are available: (.*?)(?:\. .*|\.)?", re.DOTALL)
 _NEXT_REASON: Final = re.compile(r", (?=\d+ )")
 _REJECTION: Final = re.compile(r"Pod \S+ (is rejected [^:]*).*")
-_OF_RECLAIM: Final = "cannot ask room back|is within its guarantee"
+_OF_RECLAIM: Final = "so it cannot reclaim|is within its guarantee"
 _NO_NODES: Final = "no nodes available to schedule pods"
 _FIT: Final = "NodeResourcesFit"
 _ON_TAINTS: Final = "tolerate the taint if such nodes are meant for it (a taint may also mean a broken node)"
@@ -41,7 +44,7 @@ PREEMPTION_IS_OFF: Final = "it cannot evict other pods, because preemption is tu
 _WITHOUT_PREEMPTION: Final = "wait for other pods to finish, because preemption is turned off in this cluster"
 _ON_SELECTORS: Final = "check its node selector and affinity"
 _ON_OTHERS_ANTI_AFFINITY: Final = "ask a cluster admin which running pod's anti-affinity rejects it"
-_USE: Final = re.compile(r" \S+ of (\d[\w.]*) used, (\d[\w.]*\w|\d) asked")
+_USE: Final = re.compile(r" of (\d[\w.]*) \S+ in use, (\d[\w.]*) more requested")
 _NO_NODE_COULD: Final = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
 ENABLE_TOPOLOGY: Final = "have the plugin NetworkTopology enabled, or remove the limit"
 ON_REFUSALS: Final = "read the reason in the status of the failed pods, and show it to a cluster admin"
@@ -58,7 +61,7 @@ class _Rule(NamedTuple):
 
 _OF_QUOTAS: Final = _Rule(
     "CapacityScheduling",
-    "is more than (Max|min)|is reserved for other queues|is rejected because queue ",
+    f"{OVER_QUOTA}|is rejected because queue ",
     "wait for other pods of its queue to end, or have its quota changed",
 )
 _RULES: Final = (

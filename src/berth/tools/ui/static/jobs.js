@@ -25,7 +25,7 @@ const PHRASE = new RegExp(`\\b(?:${Object.keys(STANDARD_TERMS).join("|")})\\b`, 
 const inStandardTerms = (text = "") => text.replace(PHRASE, (phrase) => STANDARD_TERMS[phrase]);
 
 function causeOf({ cause, exceedsLimit, competesFor }) {
-  if (exceedsLimit && cause === "queue at its limit") return "larger than its queue's limit";
+  if (exceedsLimit && cause === "would exceed its queue's limit") return "larger than its queue's limit";
   return competesFor ? `not scheduled yet; competes for ${competesFor}` : inStandardTerms(cause);
 }
 

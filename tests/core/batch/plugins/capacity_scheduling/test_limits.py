@@ -55,8 +55,8 @@ def test_a_pod_over_its_limit_is_gated_with_the_numbers_in_its_message():
     start(simulation, *pods(2))
     start(simulation, a_team_pod("default", "late"))
     assert simulation.notes["late"] == (
-        "Pod default/late is rejected in PreFilter because ElasticQuota default is more than Max: "
-        f"{GPU} 2 of 2 used, 1 asked"
+        "Pod default/late is rejected because ElasticQuota default would exceed its limit: "
+        f"2 of 2 {GPU} in use, 1 more requested"
     )
     assert reasons(simulation) == {"late": WAITING}
     assert simulation.scheduler.counts().queue["gated"] == 1
@@ -223,7 +223,7 @@ def test_a_gang_waits_as_a_whole_until_all_of_it_fits():
     running = pods(3)
     start(simulation, *running)
     start(simulation, *a_gang(simulation, "g", [1, 1, 1], 3))
-    refusal = f"ElasticQuota default is more than Max: {GPU} 3 of 4 used, 3 asked"
+    refusal = f"ElasticQuota default would exceed its limit: 3 of 4 {GPU} in use, 3 more requested"
     assert refusal in simulation.described("g")
     assert refusal in simulation.notes["g-1"]
     simulation.delete(running[0])
@@ -289,7 +289,7 @@ def test_the_devices_of_claims_count_for_a_limit():
     simulation = with_devices(3)
     start(simulation, *(a_device_claim(name, count=2) for name in "ab"), a_pod_with("a", "a"), a_pod_with("b", "b"))
     assert (list(simulation.bound()), reasons(simulation)) == (["a"], {"b": WAITING})
-    assert simulation.notes["b"].endswith("gpu.deviceclass.resource.k8s.io/devices 2 of 3 used, 2 asked")
+    assert simulation.notes["b"].endswith("2 of 3 gpu.deviceclass.resource.k8s.io/devices in use, 2 more requested")
     simulation.delete(a_pod_with("a", "a"), a_device_claim("a"))
     simulation.run()
     assert list(simulation.bound()) == ["b"]
@@ -379,8 +379,8 @@ def test_strict_lends_only_idle_guarantees():
     start(simulation, a_gpu_node("n1", 16), a_quota("default", 1), a_quota("b", 2), *pods(5))
     assert (len(simulation.bound()), ever_marked(simulation)) == (3, set())
     assert simulation.notes["p-4"] == (
-        "Pod default/p-4 is rejected in PreFilter because total ElasticQuota used is more than min: "
-        f"{GPU} 3 of 3 used, 1 asked"
+        "Pod default/p-4 is rejected because the queues together would exceed the sum of their guarantees: "
+        f"3 of 3 {GPU} in use, 1 more requested"
     )
     start(simulation, a_quota("b", 3))
     assert len(simulation.bound()) == 4
@@ -400,5 +400,5 @@ def test_a_recording_with_quotas_replays_exactly():
     simulation.delete(*running[:2])
     simulation.run(2)
     assert len(simulation.bound("g")) == 4
-    assert any("is more than Max" in each.message for each in tape.decisions())
+    assert any("would exceed its limit" in each.message for each in tape.decisions())
     tape.check()

@@ -60,7 +60,7 @@ def test_a_pod_is_woken_when_a_sibling_frees_the_limit_of_their_parent():
     simulation = a_cluster(*queues, in_queue("a", "first"))
     simulation.put(in_queue("b", "second"))
     simulation.run(2)
-    assert f"Queue top is more than Max: {GPU} 1 of 1 used, 1 asked" in simulation.notes["second"]
+    assert f"Queue top would exceed its limit: 1 of 1 {GPU} in use, 1 more requested" in simulation.notes["second"]
     assert simulation.listed("queues")["top"]["status"]["allocated"] == {GPU: "1", "pods": "1"}
     simulation.delete(in_queue("a", "first"))
     simulation.run()

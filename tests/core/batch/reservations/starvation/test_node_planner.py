@@ -594,16 +594,16 @@ def test_the_gang_and_the_pods_that_it_blocks_are_notified():
     stranger = merge_patch(a_pod("stranger", cpu="1"), {"metadata": {"namespace": "other"}})
     cluster.put(a_pod("small", cpu="1"), a_pod("huge", cpu="3"), stranger, *gang("next", 1))
     cluster.run(3)
-    own = "held for it on n0, n1 since 1970-01-01T00:16:45Z, where it awaits the end of 1 pod(s)"
-    assert events(cluster, "RoomHeld") == dict.fromkeys(("large", "large-0", "large-1"), f"Room is {own}")
+    own = "reserved for it on n0, n1 since 1970-01-01T00:16:45Z, where it awaits the end of 1 pod(s)"
+    assert events(cluster, "RoomHeld") == dict.fromkeys(("large", "large-0", "large-1"), f"Resources are {own}")
     assert own in cluster.described("large")
     assert set(events(cluster, "RoomKept")) == {"small", "stranger", "next", "next-0"}
     assert "until 1970-01-01T00:46:45Z if no pod ends there" in events(cluster, "RoomKept")["small"]
-    assert message(cluster, "small").endswith(" Room is held for the waiting PodGroup default/large.")
-    assert "room is held for the waiting PodGroup default/large" in cluster.described("next")
+    assert message(cluster, "small").endswith(" Resources are reserved for the waiting PodGroup default/large.")
+    assert "resources are reserved for the waiting PodGroup default/large" in cluster.described("next")
     assert "of another namespace" in message(cluster, "stranger")
     assert "default/large" not in message(cluster, "stranger") + events(cluster, "RoomKept")["stranger"]
-    assert "held" not in message(cluster, "huge")
+    assert "reserved" not in message(cluster, "huge")
 
 
 @pytest.mark.parametrize("limit", [None, 2000], ids=["room", "quota"])

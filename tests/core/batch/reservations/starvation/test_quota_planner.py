@@ -14,7 +14,7 @@ from berth.api.json_objects import merge_patch
 
 FORM = BuiltInGroups()
 START = "1970-01-01T00:16:40Z"  # of the simulation
-HELD = "quota is held for the waiting PodGroup default/large"
+HELD = "quota is reserved for the waiting PodGroup default/large"
 
 
 def team(limit, cpus, **held_room):
@@ -114,7 +114,9 @@ def test_pods_are_told_for_whom_they_wait_and_start_when_it_is_deleted():
     for name in ("waiting", "small"):
         assert condition(cluster, name)["reason"] == "WaitingForQuota"
         assert HELD in condition(cluster, name)["message"]
-    assert condition(cluster, "small")["message"].endswith("cpu 5 of 4 used, 1 asked (4 of the use are only held)")
+    assert condition(cluster, "small")["message"].endswith(
+        "5 of 4 cpu in use, 1 more requested (the usage includes 4 reserved)"
+    )
     cluster.delete(*gang("large", 4))
     cluster.run(1)
     assert sorted(cluster.bound()) == ["job", "small", "waiting"]
@@ -158,7 +160,7 @@ def test_a_pod_that_never_ends_blocks_the_quota_once():
     assert cluster.bound("small")
     cluster.run(70)
     assert (len(notes(cluster, "RoomHeld")), len(notes(cluster, "RoomGivenUp"))) == (1, 1)
-    assert notes(cluster, "RoomGivenUp")[0].startswith("Quota is held for it no more")
+    assert notes(cluster, "RoomGivenUp")[0].startswith("Quota is no longer reserved for it")
     assert notes(cluster, "RoomGivenUp")[0].endswith("did not end: default/job")
 
 
@@ -187,7 +189,7 @@ def test_a_gang_that_has_its_quota_but_gets_no_nodes_gives_the_quota_up():
     assert not starts(cluster)
     cluster.run(45)
     assert cluster.bound("small")
-    assert notes(cluster, "RoomGivenUp") == ["Quota is held for it no more, because it has found no nodes"]
+    assert notes(cluster, "RoomGivenUp") == ["Quota is no longer reserved for it, because it has found no nodes"]
 
 
 @pytest.mark.parametrize(("seconds", "is_bound"), [(55, False), (65, True)])

@@ -245,9 +245,8 @@ class QuotaReservationPlanner:
             plan.reserves_guarantee,
         )
         self._reserved_quota.put(at, reserved)
-        return (
-            f"quota of the queue {at.name} is held for it. It awaits the end of {len(reservation.blocking_pods)} pod(s)"
-        )
+        num_blocking = len(reservation.blocking_pods)
+        return f"quota of the queue {at.name} is reserved for it. It awaits the end of {num_blocking} pod(s)"
 
     def release(self, entry: QueueEntry) -> None:
         if (at := self._place_of(entry)) is not None:

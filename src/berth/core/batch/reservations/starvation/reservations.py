@@ -100,12 +100,13 @@ class StarvationReservation(NodeReservation, eq=False, kw_only=True):
 
     def given_up_text(self) -> str:
         if not self.blocking_pods:
-            return "quota is held for it no more, because it has found no nodes"
+            return "quota is no longer reserved for it, because it has found no nodes"
         namespace = (self.members or self.entry.members)[0].pod.metadata.namespace
         nodes = some_names(pod.pod.spec.node_name for pod in self.blocking_pods)
         pods = some_names(pod_name_for(pod, namespace) for pod in self.blocking_pods)
-        kind = "room" if self.virtual_pods else "quota"
-        return f"{kind} is held for it no more, because {len(self.blocking_pods)} pod(s) on {nodes} did not end: {pods}"
+        subject = "resources are" if self.virtual_pods else "quota is"
+        reason = f"{len(self.blocking_pods)} pod(s) on {nodes} did not end: {pods}"
+        return f"{subject} no longer reserved for it, because {reason}"
 
 
 class StarvationReservations:
