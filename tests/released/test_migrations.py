@@ -11,7 +11,6 @@ import msgspec
 import pytest
 import yaml
 import zstandard
-from berth.kube.kubeconfig_reader import Overrides
 from testkit.live.manifests import a_pod
 from testkit.live.quotas import GPU
 from testkit.servers.clusters import EmbeddedCluster
@@ -21,6 +20,7 @@ from berth.cli.main import main
 from berth.core.batch.quotas.limits import OVER_ALL_GUARANTEES
 from berth.core.cluster.reservations.wait_cause_messages import WaitCause, WaitKind
 from berth.core.framework.preemption.eligibility import FUTILE
+from berth.kube.kubeconfig_reader import Overrides
 from berth.tools.answers.single_namespace_source import read_own_namespace
 from berth.tools.records.migrations import migrated_message, with_current_messages
 from berth.tools.records.point_in_time import moment_of

@@ -27,7 +27,6 @@ from berth.tools.explain.messages.events import Events
 from berth.tools.explain.messages.evicted import being_evicted
 from berth.tools.explain.messages.last_attempt import last_message
 from berth.tools.explain.nodes.reported_rejections import failed_binding, unbound_claim
-from berth.tools.explain.standard_terms import in_standard_terms
 from berth.tools.remedies.search import SearchOptions
 from berth.tools.shadow.messages import node_counts
 from berth.tools.simulate.world_jobs import jobs_in_copy
@@ -436,7 +435,7 @@ def test_an_administrator_gets_the_message_in_the_terms_of_the_answer(scene, wan
     ],
 )
 def test_the_cause_of_a_job_has_a_standard_term(scene, want):
-    assert in_standard_terms(job_of_tenant(scene).cause) == want
+    assert job_of_tenant(scene).cause == want
 
 
 @pytest.mark.parametrize(("scene", "advice"), [("preemption", "PriorityClass"), ("reclaim", "guarantee")])

@@ -1,10 +1,13 @@
+import pytest
 from msgspec.structs import replace
 from testkit.worlds import six_nodes, world_of
 
 from berth.api.node import Taint
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.testing.builders import a_node, a_pod
-from berth.tools.explain.document import Explanation
+from berth.tools.explain.cause_sentences import explanation_of
+from berth.tools.explain.diagnosis import Diagnosis
+from berth.tools.explain.document import Because, Explanation, Finding
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.remedy import Remedy
 from berth.tools.reports.explanation_text import explanation_text
@@ -101,3 +104,16 @@ def test_a_remedy_has_the_same_number_in_both_outputs() -> None:
 
     assert numbered(wide=False) == ["1 try move", "2 try node"]
     assert numbered(wide=True) == ["1 try move", "2 try node", "3 try untaint"]
+
+
+@pytest.mark.parametrize(
+    ("clause", "lines"),
+    [
+        ("it is next; no node has 1.5 CPU free", ["p waits: it is next.", "No node has 1.5 CPU free."]),
+        ("its scheduler reports: 'a; b'", ["p waits: its scheduler reports: 'a; b'."]),
+        ("no node fits (a; b)", ["p waits: no node fits (a; b)."]),
+    ],
+)
+def test_each_cause_has_its_own_line(clause, lines):
+    found = explanation_of(Diagnosis("a/p", "waiting", Because("full"), finding=Finding(clause, "wait")))
+    assert explanation_text(found).partition("\n\n")[0].splitlines() == lines

@@ -22,7 +22,6 @@ from berth.tools.explain.diagnosis import (
 )
 from berth.tools.explain.document import Finding
 from berth.tools.explain.nodes.filter_rejections import Obstacle
-from berth.tools.explain.standard_terms import in_standard_terms
 
 
 def ranked(
@@ -58,7 +57,7 @@ def ranked(
     if mistake:
         evidence = *mistake.more, finding.clause, *finding.evidence
         return with_finding(found, replace(finding_of(mistake), evidence=evidence, is_lasting=True), mistake.because)
-    if place is None or place.clause in in_standard_terms(finding.clause):
+    if place is None or place.clause in finding.clause:
         return found
     advice = finding.advice if leader_cause else place.advice
     prefixed = replace(finding, clause=f"{place.clause}; {finding.clause}", advice=advice, is_settled=place.is_settled)

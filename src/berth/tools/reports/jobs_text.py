@@ -9,7 +9,6 @@ from berth.api.json_objects import parse_time
 from berth.tools.explain.batch.brief_causes import AT_LIMIT, FITS
 from berth.tools.explain.batch.jobs import JobEntry, Jobs, JobWithoutPods
 from berth.tools.explain.formatting import counted, duration_text, resource_text
-from berth.tools.explain.standard_terms import in_standard_terms
 from berth.tools.explain.workloads.creation_warnings import warning_text
 from berth.tools.explain.workloads.restarting_jobs import logs_command, most_restarted
 from berth.tools.reports.terminal import safe, table
@@ -142,7 +141,7 @@ def _cause(job: JobEntry) -> str:
         return "larger than its queue's limit"
     if job.competes_for:
         return f"not scheduled yet; competes for {resource_text(job.competes_for)}"
-    return in_standard_terms(job.cause)
+    return job.cause
 
 
 def _state(job: JobEntry, *, with_cause: bool = True) -> str:

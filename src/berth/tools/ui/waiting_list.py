@@ -17,7 +17,6 @@ from berth.tools.explain.formatting import its_group, natural, resource_text, se
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.last_attempt import gist, last_message
 from berth.tools.explain.overview import explanation_inputs
-from berth.tools.explain.standard_terms import in_standard_terms
 from berth.tools.ui.documents import WaitingCause, WaitingWorkload, workload_key
 from berth.tools.ui.leader_jobs import names_in_leader
 
@@ -94,7 +93,7 @@ def _without_dry_run(dry_runs: DryRunScheduler, pod: Pod, causes: BriefCauses) -
         return _QUEUED
     if group := dry_runs.cluster.group_of(pod):
         return _reported_reason(pod, causes) or _Reason(
-            "group", sentence(f"{its_group(group)} waits: {in_standard_terms(causes.of(pod))}")
+            "group", sentence(f"{its_group(group)} waits: {causes.of(pod)}")
         )
     entry = dry_runs.queue.get(pod)
     awaits_first_attempt = entry and not (entry.attempts or entry.gating_plugin)

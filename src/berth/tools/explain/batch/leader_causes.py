@@ -44,7 +44,6 @@ from berth.tools.explain.messages.events import Events
 from berth.tools.explain.messages.last_attempt import ON_REFUSALS, advice_on, last_message
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.recommendation import recommendation
-from berth.tools.explain.standard_terms import in_standard_terms
 
 MAY_BE_OLD: Final = "the scheduler reported this at its last attempt, so it may be out of date"
 CRASH_LOOP: Final = "crash-loop"
@@ -339,7 +338,7 @@ class LeaderCauses:
         words = self._words(pod, cause)
         job = self._known_name(cause.job)
         named = cause._replace(job=self._shown_name(cause.job, pod))
-        clause = words.clause or _SUBJECTS.get(cause.kind, "") + in_standard_terms(named.clause)
+        clause = words.clause or _SUBJECTS.get(cause.kind, "") + named.clause
         is_settled = words.kind in (HELD_ROOM, TURN, CRASH_LOOP)
         return Obstacle(Because(words.kind, subject=job), clause, words.advice, is_settled=is_settled)
 

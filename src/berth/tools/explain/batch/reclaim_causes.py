@@ -15,7 +15,6 @@ from berth.core.batch.reclaim.reclaim_messages import NO_BORROWERS, NOT_RECLAIMA
 from berth.core.dry_runs import DryRunScheduler
 from berth.tools.explain.document import Because
 from berth.tools.explain.formatting import listed, resource_text, short_amount_text
-from berth.tools.explain.standard_terms import in_standard_terms
 
 CANNOT_EVICT: Final = "it cannot evict other queues' pods"
 PROTECTED_BORROWER: Final = "a queue that uses more than its guarantee is protected by reclaimable: false"
@@ -56,7 +55,7 @@ def reclaim_cause(dry_runs: DryRunScheduler, pod: Pod, message: str, because: Be
             message = _OVER_GUARANTEE.sub(lambda _: f"{CANNOT_EVICT}, because {excess}", message)
     for pattern, replacement in _REWORDINGS:
         message = re.sub(pattern, replacement, message)
-    return in_standard_terms(message)
+    return message
 
 
 def _why_no_victims(dry_runs: DryRunScheduler, pod: Pod, because: Because) -> str:

@@ -5,28 +5,9 @@ import { byName, counted, durationText, isIn } from "./words.js";
 
 const MOST_JOBS = 300; // more rows would make each update slow
 
-// The JSON keeps its released wording. This is the table of standard_terms.py.
-const STANDARD_TERMS = {
-  "room is held for it": "nodes are reserved for it",
-  "room is held for": "resources are reserved for",
-  "room is kept for": "resources are reserved for",
-  "quota is held for": "quota is reserved for",
-  "room is being freed for it": "resources are being freed for it",
-  "no room for the whole gang": "the whole gang does not fit",
-  "would take the room of": "would take the resources of",
-  "cannot ask room back": "cannot reclaim",
-  "fits now": "not scheduled yet; it fits",
-  "fits, but was refused": "fits, but was rejected",
-  "queue at its limit": "would exceed its queue's limit",
-  "queue refuses it": "rejected by its queue",
-  "rules between pods": "pod affinity or topology spread",
-};
-const PHRASE = new RegExp(`\\b(?:${Object.keys(STANDARD_TERMS).join("|")})\\b`, "g");
-const inStandardTerms = (text = "") => text.replace(PHRASE, (phrase) => STANDARD_TERMS[phrase]);
-
-function causeOf({ cause, exceedsLimit, competesFor }) {
+function causeOf({ cause = "", exceedsLimit, competesFor }) {
   if (exceedsLimit && cause === "would exceed its queue's limit") return "larger than its queue's limit";
-  return competesFor ? `not scheduled yet; competes for ${competesFor}` : inStandardTerms(cause);
+  return competesFor ? `not scheduled yet; competes for ${competesFor}` : cause;
 }
 
 function stateOf(job) {
