@@ -12,10 +12,10 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.facts.claim_facts import NO_PROVISIONER
 from berth.tools.explain.formatting import counted, listed, names_one_node, plural
 from berth.tools.explain.kinds import RemedyKind
+from berth.tools.explain.spelling import difference, is_typo
 from berth.tools.remedies.changes import OPERATOR, YOU, Candidate, Change, pod_candidate
 from berth.tools.remedies.closest_nodes import Rejection, waiting_members
 from berth.tools.remedies.edits import has_had_volume, pod_spec, with_spec
-from berth.tools.remedies.typos import difference, is_typo
 from berth.tools.remedies.workload import Workload
 
 _CLAIM: Final = "PersistentVolumeClaim"

@@ -1,8 +1,6 @@
 """Candidate remedies that correct a probable typo in a pod's spec: a key, a value, a unit, or a resource name."""
 
-import re
 from collections.abc import Iterable, Iterator
-from difflib import SequenceMatcher
 from functools import partial
 from itertools import islice
 from typing import Any, Final, NamedTuple
@@ -14,6 +12,7 @@ from berth.api.node import Taint
 from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, quantity_text
 from berth.api.selectors import EXISTS, IN
 from berth.tools.explain.formatting import amount_text, taint_text
+from berth.tools.explain.spelling import difference, is_key_typo, is_typo
 from berth.tools.remedies.changes import Candidate, pod_candidate
 from berth.tools.remedies.closest_nodes import Rejection
 from berth.tools.remedies.edits import (
@@ -30,10 +29,7 @@ from berth.tools.remedies.edits import (
 _Label = tuple[str, str | None]  # without a value, only the key matters
 
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
-_SIMILAR: Final = 0.8  # "workers" for "worker" is above it, "highcpu" for "highmem" below
-_SHORTEST_WORD: Final = 3  # shorter ones tell things apart, as in "pool-a" and "pool-b"
 _MOST_PODS_READ: Final = 2000  # when looking for the label that an affinity means; more would stall the leader
-_RENAMED: Final = {"node-role.kubernetes.io/master": "node-role.kubernetes.io/control-plane"}
 
 
 class _Unit(NamedTuple):
@@ -58,39 +54,6 @@ _UNITS: Final = {
 }
 
 
-def difference(one: str, other: str) -> float:
-    """Return how much two strings differ, from 0 to 1. A typing error gives a small number."""
-    return 1 - SequenceMatcher(None, one.lower(), other.lower()).ratio()
-
-
-def is_typo(written: str, right: str) -> bool:
-    """Return True if *written* looks like a misspelling of *right*.
-
-    "disk-type" for "diskType" and "sdd" for "ssd" count, but "zone-1" for "zone-2" does not.
-    """
-    ones, others = (re.findall(r"[a-z]+|[0-9]+", each.lower()) for each in (written, right))
-    if "".join(ones) == "".join(others):
-        return written != right
-    if [*filter(str.isdigit, ones)] != [*filter(str.isdigit, others)]:
-        return False
-    if len(ones) != len(others):
-        return False
-    return all(one == other or _is_misspelt(one, other) for one, other in zip(ones, others, strict=True))
-
-
-def _is_misspelt(one: str, other: str) -> bool:
-    if min(len(one), len(other)) < _SHORTEST_WORD or one[0] != other[0]:
-        return False
-    has_one_wrong_letter = len(one) == len(other) and sum(map(str.__ne__, one, other, strict=True)) == 1
-    return has_one_wrong_letter or sorted(one) == sorted(other) or 1 - difference(one, other) >= _SIMILAR
-
-
-def _is_key_typo(written: str, right: str) -> bool:
-    """Return True if *written* is a misspelling of the key *right*, or has a wrong or outdated prefix."""
-    has_same_name = written != right and written.rpartition("/")[2] == right.rpartition("/")[2]
-    return has_same_name or _RENAMED.get(written) == right or is_typo(written, right)
-
-
 def _text(label: _Label) -> str:
     return label[0] if label[1] is None else f"{label[0]}={label[1]}"
 
@@ -103,7 +66,7 @@ def _correction(subject: str, old: str, new: str, edit: partial[JsonObject]) -> 
 def _meant(wanted: _Label, labels: Iterable[tuple[str, str]]) -> Iterator[_Label]:
     key, value = wanted
     for other_key, other_value in labels:
-        is_key_near = key == other_key or _is_key_typo(key, other_key)
+        is_key_near = key == other_key or is_key_typo(key, other_key)
         is_value_near = is_key_near and (value is None or value == other_value or is_typo(value, other_value))
         if is_value_near and (found := (other_key, None if value is None else other_value)) != wanted:
             yield found
@@ -197,7 +160,7 @@ def toleration_typos(rejection: Rejection, taint: Taint) -> Iterator[Candidate]:
     """Yield candidate remedies that correct a toleration which nearly matches *taint*, and equals no node's taint."""
     for each in rejection.pod.pod.spec.tolerations:
         is_near = each.key == taint.key and (each.value in ("", taint.value) or is_typo(each.value, taint.value))
-        may_be_typo = each.key and (is_near or _is_key_typo(each.key, taint.key))
+        may_be_typo = each.key and (is_near or is_key_typo(each.key, taint.key))
         if not may_be_typo:
             continue
         old = Taint(key=each.key, value=each.value, effect=each.effect)

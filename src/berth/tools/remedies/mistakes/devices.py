@@ -10,11 +10,11 @@ from berth.api.json_objects import JsonObject, section
 from berth.api.node import Node
 from berth.api.requests import is_extended
 from berth.tools.explain.formatting import amount_text, counted, listed, natural
+from berth.tools.explain.spelling import is_typo
 from berth.tools.remedies.changes import Candidate, pod_candidate
 from berth.tools.remedies.edits import amount_in, with_allocatable, with_renamed_resource
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.node_edits import NodeEdit, edit_candidate
-from berth.tools.remedies.typos import is_typo
 
 # Labels by which feature discovery and clouds mark a node that has the hardware.
 _HARDWARE_LABELS: Final = {

@@ -1,6 +1,6 @@
 import pytest
 
-from berth.tools.remedies.typos import is_typo
+from berth.tools.explain.spelling import is_typo
 
 
 @pytest.mark.parametrize("pair", ["disk-type diskType", "SSD ssd", "sdd ssd", "wroker worker", "gpu-pool gpu-pools"])
