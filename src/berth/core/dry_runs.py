@@ -9,7 +9,7 @@ would duplicate the rules for preemption and resource claims, and its messages c
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from types import MappingProxyType
 from typing import Final, Protocol
@@ -37,7 +37,7 @@ from berth.core.cluster.reservations.victim_policy import Preemptor
 from berth.core.cluster.reservations.wait_cause_messages import WaitCause, WaitKind
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.group_interface import GroupPostFilterResult
-from berth.core.framework.interface import TIED_NODES, FrameworkPlugin
+from berth.core.framework.interface import TIED_NODES, FrameworkPlugin, Rejections
 from berth.core.framework.must_wait import Progress
 from berth.core.framework.preemption.candidates import CANDIDATES, PreemptionCandidates
 from berth.core.framework.profile import Profile
@@ -282,6 +282,15 @@ class DryRunScheduler:
         """Run every filter on every node, as the last search of the pod's attempt does. Its profile must exist."""
         with self.asking(), self._with_own_reservations(pod):
             return self.verdicts_in(self.profiles[pod.spec.scheduler_name], self.as_last_searched(self.info(pod)))
+
+    def codes_without(self, pod: Pod, others: Sequence[PodInfo]) -> dict[str, Rejections]:
+        """Return `Verdicts.codes` as if the running pods *others* were gone, and had released their DRA devices."""
+        claims = self._cluster.device_claims
+        with self.suppose(without=others), ExitStack() as undo:
+            for other in others:
+                claims.hide_consumer(other.uid)
+                undo.callback(claims.show_consumer, other.uid)
+            return self.verdicts(pod).codes
 
     def verdicts_in(self, profile: Profile, pod: PodInfo) -> Verdicts:
         """Run every filter of *profile* on every node. Use this only inside a ``with asking()`` block."""

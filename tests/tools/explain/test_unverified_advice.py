@@ -157,10 +157,16 @@ def test_a_pods_own_mistake_comes_first_if_its_pool_is_empty(why, message):
     assert why([*exported(NODE, a_pod("old", cpu="2"), a_pod("p", cpu="1")), event])["remedy"].startswith("What helps")
 
 
-@pytest.mark.parametrize("message", [f"1 Insufficient {GPU}", "1 Insufficient cpu, 1 max node group size reached"])
-def test_a_missing_or_limited_pool_is_no_mistake_of_the_pod(why, message):
+@pytest.mark.parametrize(
+    ("message", "advice"),
+    [
+        (f"1 Insufficient {GPU}", f"create a node group with {GPU}"),
+        ("1 Insufficient cpu, 1 max node group size reached", "add one more node"),
+    ],
+)
+def test_a_missing_or_limited_pool_is_no_mistake_of_the_pod(why, message, advice):
     event = an_event("NotTriggerScaleUp", message, "cluster-autoscaler")
-    assert "add one more node" in why([*exported(NODE, merge_patch(a_pod("p"), {"spec": WITH_GPU})), event])["remedy"]
+    assert advice in why([*exported(NODE, merge_patch(a_pod("p"), {"spec": WITH_GPU})), event])["remedy"]
 
 
 @pytest.mark.slow

@@ -36,6 +36,7 @@ from berth.tools.explain.document import (
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.component_messages import ComponentMessages
 from berth.tools.explain.messages.restart_loops import may_be_restarting
+from berth.tools.explain.refusals import with_scale_up_refusal
 from berth.tools.explain.released_phrases import explains_missing_leader
 from berth.tools.explain.workloads.restarting_jobs import RestartingJobs
 from berth.tools.remedies.leader_remedies import for_own_workload
@@ -198,5 +199,6 @@ def _with_quotes(options: CopyOptions, named: Named, reported: Diagnosis) -> Dia
             reported = for_own_workload(
                 SimulatedCluster(snapshot, config_of_copy(options.rules, snapshot)), pod, reported
             )
-    found = ComponentMessages(snapshot, get, all_of).added_to(reported, pod)
+    messages = ComponentMessages(snapshot, get, all_of)
+    found = with_scale_up_refusal(messages.added_to(reported, pod), messages.events.autoscaler(pod))
     return RestartingJobs(bound_pods, get, snapshot.now_s).added_to(found, pod)

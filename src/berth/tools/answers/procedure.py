@@ -23,11 +23,13 @@ from berth.tools.explain.document import (
 from berth.tools.explain.explanation import diagnose
 from berth.tools.explain.facts.claim_facts import MISSING
 from berth.tools.explain.facts.measured_usage import MEASURED, MeasuredUsage
+from berth.tools.explain.formatting import SEES_ALL
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.component_messages import ComponentMessages
 from berth.tools.explain.messages.kueue_rejections import has_kueue_gate
 from berth.tools.explain.pods.by_status import diagnose_by_status, with_reported_cause
 from berth.tools.explain.recommendation import is_settled, only_waits
+from berth.tools.explain.refusals import with_preemption_refusal, with_scale_up_refusal
 from berth.tools.explain.remedy import Remedy, SearchSummary
 from berth.tools.explain.unverified_advice import full_nodes, pods_on, unverified_fix
 from berth.tools.remedies.customary_fixes import with_customary_fix
@@ -76,7 +78,9 @@ class Procedure:
         found = self.messages.added_to(found, pod)  # 2. What do kubelets, provisioners, autoscalers and Kueue report?
         found = with_reported_cause(found, pod, self._stated)  # 3. Does the real scheduler know of a reservation?
         found = self._with_mistake(found, pod)  # 4. Is a mistake behind the cause, such as a broken device plugin?
-        return self.restarts.added_to(found, pod)  # 5. Does the pod keep restarting, or wait for a job that does?
+        found = with_preemption_refusal(found, pod, self._world.scheduler.dry_runs(), SEES_ALL)  # 5. Why no eviction?
+        found = with_scale_up_refusal(found, self.messages.events.autoscaler(pod))  # 6. Why does no node come?
+        return self.restarts.added_to(found, pod)  # 7. Does the pod keep restarting, or wait for a job that does?
 
     def advise(self, found: Diagnosis, search: SearchOptions) -> Diagnosis:
         """Run the steps that collect advice. `explanation_of` then recommends one piece, and writes the answer."""
@@ -84,10 +88,10 @@ class Procedure:
         if pod is None:
             return found
         if self.may_have_remedy(found):
-            found = self._with_usual_fix(found, pod, search)  # 6. Which fix is usual, but cannot be simulated?
-            found = self._with_use(found, pod)  # 7. How much of the scarce resource do the pods really use?
-            found = self._with_remedies(found, pod, search)  # 8. Which changes work in a simulation?
-        return self._stated.with_reservation_warning(found, pod)  # 9. May the pod still wait after the change?
+            found = self._with_usual_fix(found, pod, search)  # 8. Which fix is usual, but cannot be simulated?
+            found = self._with_use(found, pod)  # 9. How much of the scarce resource do the pods really use?
+            found = self._with_remedies(found, pod, search)  # 10. Which changes work in a simulation?
+        return self._stated.with_reservation_warning(found, pod)  # 11. May the pod still wait after the change?
 
     def quote(self, pod: Pod) -> Diagnosis:
         """Replace `diagnose` if no time is left for a dry run."""

@@ -22,7 +22,8 @@ def is_too_full(because: Because) -> bool:
     That includes a pod whose node selector matches only full nodes. Its `Because.kind` then names the restriction, such
     as ``label``, so the shortage is recognized by `Because.free` being set. A queue at its limit does not count.
     """
-    return because.kind in _SHORTAGE_KINDS or (because.free is not None and because.kind != "quota-limit")
+    is_short = because.kind in _SHORTAGE_KINDS or (because.free is not None and because.kind != "quota-limit")
+    return is_short and not because.exceeds_nodes
 
 
 def may_pass(because: Because) -> bool:

@@ -32,9 +32,9 @@ def explanation_of(found: Diagnosis) -> Explanation:
 
 def cause_text(found: Diagnosis) -> str:
     """Return the main cause and its supporting details as sentences, without the pod's name."""
-    if found.finding is None:
+    if (finding := recommendation(found)) is None:
         return f"It {found.predicate}"
-    return " ".join((_cause_sentence(found.finding, found.because), *evidence_of(found.finding)))
+    return " ".join((_cause_sentence(finding, found.because), *evidence_of(finding)))
 
 
 def first_sentence(found: Explanation) -> str:

@@ -29,6 +29,7 @@ class Diagnosis(PodFacts, frozen=True):
     """The state of a pod, and its cause. The advice of `finding` is general, and a better candidate may replace it.
 
     *predicate* describes a pod without a finding. It follows the pod's name, as in ``went to node-1.``
+    *refusal* says why preemption or an autoscaler does not help, if that is decisive. `usual_fix` is its remedy.
     """
 
     pod: str
@@ -36,6 +37,7 @@ class Diagnosis(PodFacts, frozen=True):
     because: Because
     predicate: str = ""
     root_cause: RootCause | None = None
+    refusal: str = ""
 
 
 def facts_of(found: PodFacts) -> dict[str, Any]:

@@ -28,7 +28,8 @@ class Because(Part, frozen=True):
 
     *subject* names the taint, label, port, claim, gate, plugin, group or queue involved. If nodes lack a *resource*,
     *asked* is the request, *largest* is the most that one node can offer, and *free* is the total that is free. For
-    quota-limit, *largest* is the limit.
+    quota-limit, *largest* is the limit. *exceeds_nodes* is true if the pod exceeds the nodes' own capacity or limits,
+    so that neither removing other pods nor adding an equal node helps.
 
     *kind* is the pod's state, or one of these values. Later releases may add more.
 
@@ -63,6 +64,7 @@ class Because(Part, frozen=True):
     largest: int | None = None
     free: int | None = None
     subject: str = ""
+    exceeds_nodes: bool = False
 
     def is_any(self, *kinds: CauseKind) -> bool:
         """Return True if the cause has one of *kinds*. Unlike with the operator ``in``, mypy checks each of them."""

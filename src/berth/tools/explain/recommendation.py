@@ -17,6 +17,8 @@ def recommendation(found: Diagnosis) -> Finding | None:
     3. A usual fix that admins prefer to the verified remedies.
     4. Any other verified remedy.
     5. The general advice for the cause.
+
+    A decisive refusal leads the clause, unless a harmless remedy shows that the pod needs no help.
     """
     finding = found.finding
     if finding is None or finding.wait_until:
@@ -24,6 +26,8 @@ def recommendation(found: Diagnosis) -> Finding | None:
     best = _best_remedy(found)
     usual = found.usual_fix
     is_best_harmless = best and best.is_single(*HARMLESS)
+    if found.refusal and not is_best_harmless:
+        finding = replace(finding, clause=f"{found.refusal}; {finding.clause}")
     if usual and usual.is_first and not is_best_harmless:
         return replace(finding, advice=usual.text, is_tried=False, command=usual.command)
     return replace(finding, advice=best.text, is_tried=True, command="") if best else finding

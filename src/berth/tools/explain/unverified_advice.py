@@ -3,7 +3,7 @@
 import re
 import shlex
 from collections.abc import Callable, Iterator
-from typing import Final
+from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
 from berth.api.pod_affinity import matches_all
@@ -19,7 +19,7 @@ from berth.tools.explain.batch.device_shortage import WAIT_FOR_JOBS, allocatable
 from berth.tools.explain.diagnosis import (
     Diagnosis,
 )
-from berth.tools.explain.document import UsualFix
+from berth.tools.explain.document import Because, UsualFix
 from berth.tools.explain.facts.claim_facts import ON_NO_CLASS
 from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.explain.formatting import (
@@ -31,7 +31,9 @@ from berth.tools.explain.formatting import (
     resource_text,
     workload_of,
 )
+from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.nodes.daemon_causes import service_of
+from berth.tools.explain.nodes.empty_nodes import VOLUME_LIMITS
 from berth.tools.explain.nodes.free_resources import FIT, absent_text, setup_advice
 
 _APART: Final = {"NodePorts", "InterPodAffinity"}  # these keep replicas off each other's nodes
@@ -140,8 +142,6 @@ def _port_of_service(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualF
         service = service_of(each).removeprefix(f"{pod.metadata.namespace}/")
         return f"the Service {service}" if service else _name(each, pod)
 
-    if found.because.kind != "port":
-        return None
     others = (each for each in _port_holders(cluster, pod, found) if not _is_of_same_workload(each, pod))
     holder = next((each for each in others if service_of(each) or service_of(pod)), None)
     if holder is None:
@@ -180,25 +180,21 @@ def _free_device(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix |
     return UsualFix(text, is_first=len(holders) == 1)
 
 
-def _foreign_selector(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
+def _foreign_selector(cluster: ClusterView, pod: Pod, _found: Diagnosis) -> UsualFix | None:
     """Suggest correcting a node selector with several keys that no node has, as if written for another cluster.
 
     A single unknown key is not enough, because a node may just lack that label.
     """
     keys = sorted(pod.spec.node_selector or ())
-    is_for_other_cluster = (
-        found.because.kind == "label" and len(keys) > 1 and not any(map(cluster.table.has_label, keys))
-    )
+    is_for_other_cluster = len(keys) > 1 and not any(map(cluster.table.has_label, keys))
     if not is_for_other_cluster:
         return None
     return UsualFix(f"correct or remove its node selector: no node has a label {listed(keys, 'or')}", is_first=True)
 
 
-def _unreported_storage(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
+def _unreported_storage(cluster: ClusterView, _pod: Pod, _found: Diagnosis) -> UsualFix | None:
     table = cluster.table
     index = table.resource_index(EPHEMERAL_STORAGE)
-    if found.because.resource != EPHEMERAL_STORAGE:
-        return None
     if index is not None and table.allocatable[index].any():
         return None
     return UsualFix(f"drop its request and limit of {EPHEMERAL_STORAGE}, because no kubelet reports any", is_first=True)
@@ -219,7 +215,7 @@ def _other_anti_affinity(_cluster: ClusterView, _pod: Pod, found: Diagnosis) -> 
     return UsualFix(finding.advice, is_first=True) if finding and finding.blames == "other-anti-affinity" else None
 
 
-def _mutual_anti_affinity(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
+def _mutual_anti_affinity(cluster: ClusterView, pod: Pod, _found: Diagnosis) -> UsualFix | None:
     """Suggest relaxing an anti-affinity in all workloads that share it. The search edits only the pod's own workload.
 
     With several nodes, a further node keeps the workloads highly available, and so remains the first remedy.
@@ -229,8 +225,6 @@ def _mutual_anti_affinity(cluster: ClusterView, pod: Pod, found: Diagnosis) -> U
         terms = one.affinity_terms.required_anti
         return any(matches_all([term], other.metadata.namespace, other.metadata.labels) for term in terms)
 
-    if found.because.kind != "anti-affinity":
-        return None
     own = cluster.info(pod)
     infos = (*(each.info for each in cluster.placed_pods()), *map(cluster.info, cluster.unscheduled.values()))
     peers = [each.pod for each in infos if repels(each, pod) and repels(own, each.pod)]
@@ -245,7 +239,7 @@ def _missing_peer(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix 
     """Suggest starting the pod that a pod affinity requires, on a node that no other filter rejects."""
     kinds = (kind for kind in found.nodes if [each.reasons for each in kind.no] == [(REASON_AFFINITY,)])
     nodes = sorted((name for kind in kinds for name in kind.names), key=natural)
-    if not nodes or not found.finding or found.group or found.because.resource:
+    if not nodes or not found.finding or found.group:
         return None
     terms = cluster.info(pod).affinity_terms.required
     placed = (each.info.pod for each in cluster.placed_pods())
@@ -264,7 +258,7 @@ def _missing_peer(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix 
 
 def _port_of_other_workload(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest freeing a host port that one other workload has on every suitable node, as a second ingress would."""
-    if found.because.kind != "port" or pod.metadata.is_of_daemon_set:
+    if pod.metadata.is_of_daemon_set:
         return None
     holders = _port_holders(cluster, pod, found)
     users = {_name(each, pod) for each in holders}
@@ -279,7 +273,7 @@ def _larger_machine(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualF
     """Suggest enlarging the only node of a cluster, if a copy would share its machine or be a second control plane."""
     names = [name for kind in found.nodes for name in kind.names]
     resource = found.because.resource
-    is_short = resource in (CPU, MEMORY) and found.because.is_any("full", "too-large", "pinned", "label", "volume")
+    is_short = found.because.is_any("full", "too-large", "pinned", "label", "volume")
     if not is_short or len(names) != 1 or (row := cluster.table.row_of(names[0])) is None:
         return None
     more = f"more {resource_text(resource)}"
@@ -321,7 +315,7 @@ def _first_storage_class(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> U
 def _wait_at_limit(cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Suggest waiting if the job is within its queue's limit once the queue's running jobs have finished."""
     lack = found.because
-    queue = quotas_of(cluster).get(lack.subject) if lack.kind == "quota-limit" else None
+    queue = quotas_of(cluster).get(lack.subject)
     if queue is None or not is_extended(lack.resource) or (found.finding and found.finding.is_lasting):
         return None
     if (lack.free or 0) + used_by_jobs([queue], lack.resource) < (lack.asked or 0):
@@ -337,7 +331,7 @@ def _wait_for_free_node(cluster: ClusterView, pod: Pod, found: Diagnosis) -> Usu
     lack = found.because
     quotas = quotas_of(cluster)
     queue = quotas.get(found.quota.queue) if found.quota else None
-    if lack.kind != "pieces" or queue is None or not is_extended(lack.resource):
+    if queue is None or not is_extended(lack.resource):
         return None
     group = cluster.group_of(pod)
     asked = lack.asked or 0
@@ -356,7 +350,7 @@ def _wait_to_borrow(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFi
     quotas = quotas_of(cluster)
     queue = quotas.get(found.quota.queue) if found.quota else None
     group = cluster.group_of(pod)
-    if found.because.kind != "group-room" or queue is None or group is None:
+    if queue is None or group is None:
         return None
     for resource, asked in cluster.info(pod).asked.items():
         if not is_extended(resource):
@@ -370,7 +364,7 @@ def _wait_to_borrow(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFi
 
 
 def _more_attachments(_cluster: ClusterView, _pod: Pod, found: Diagnosis) -> UsualFix | None:
-    if found.because.subject != "NodeVolumeLimits":
+    if found.because.subject != VOLUME_LIMITS:
         return None
     return UsualFix("stop a pod whose volume you do not need, or use a machine type that can attach more volumes")
 
@@ -379,30 +373,54 @@ def _name(other: Pod, pod: Pod) -> str:
     return SEES_ALL.workload_name(other, pod.metadata.namespace)
 
 
-_RULES: Final[tuple[Callable[[ClusterView, Pod, Diagnosis], UsualFix | None], ...]] = (
-    _restore_node,
-    _more_pods,
-    _missing_peer,
-    _fewer_replicas,
-    _port_of_service,
-    _one_daemon_set,
-    _free_device,
-    _foreign_selector,
-    _unreported_storage,
-    _node_setup,
-    _other_anti_affinity,
-    _mutual_anti_affinity,
-    _port_of_other_workload,
-    _larger_machine,
-    _second_device,
-    _more_attachments,
-    _first_storage_class,
-    _wait_at_limit,
-    _wait_for_free_node,
-    _wait_to_borrow,
+def _fits_empty_node(because: Because) -> bool:
+    return not because.exceeds_nodes
+
+
+def _exceeds_nodes(because: Because) -> bool:
+    return because.exceeds_nodes
+
+
+def _caused_by(*kinds: CauseKind) -> Callable[[Because], bool]:
+    return lambda because: because.is_any(*kinds)
+
+
+def _lacks(*resources: str) -> Callable[[Because], bool]:
+    return lambda because: because.resource in resources
+
+
+class _Rule(NamedTuple):
+    """A usual fix. *fix* is asked only if the cause meets the *precondition*, and checks the objects involved."""
+
+    precondition: Callable[[Because], bool]
+    fix: Callable[[ClusterView, Pod, Diagnosis], UsualFix | None]
+
+
+_RULES: Final = (
+    _Rule(_fits_empty_node, _restore_node),
+    _Rule(_fits_empty_node, _more_pods),
+    _Rule(_lacks(""), _missing_peer),
+    _Rule(_fits_empty_node, _fewer_replicas),
+    _Rule(_caused_by("port"), _port_of_service),
+    _Rule(_fits_empty_node, _one_daemon_set),
+    _Rule(_fits_empty_node, _free_device),
+    _Rule(_caused_by("label"), _foreign_selector),
+    _Rule(_lacks(EPHEMERAL_STORAGE), _unreported_storage),
+    _Rule(_exceeds_nodes, _node_setup),
+    _Rule(_fits_empty_node, _other_anti_affinity),
+    _Rule(_caused_by("anti-affinity"), _mutual_anti_affinity),
+    _Rule(_caused_by("port"), _port_of_other_workload),
+    _Rule(_lacks(CPU, MEMORY), _larger_machine),
+    _Rule(_exceeds_nodes, _second_device),
+    _Rule(_fits_empty_node, _more_attachments),
+    _Rule(_caused_by("claim"), _first_storage_class),
+    _Rule(_caused_by("quota-limit"), _wait_at_limit),
+    _Rule(_caused_by("pieces"), _wait_for_free_node),
+    _Rule(_caused_by("group-room"), _wait_to_borrow),
 )
 
 
 def unverified_fix(cluster: ClusterView, pod: Pod, found: Diagnosis) -> UsualFix | None:
     """Return the first common, unverified fix that applies to a pending pod with the diagnosis *found*, or None."""
-    return next(filter(None, (rule(cluster, pod, found) for rule in _RULES)), None)
+    fixes = (rule.fix(cluster, pod, found) for rule in _RULES if rule.precondition(found.because))
+    return next(filter(None, fixes), None)

@@ -6,17 +6,15 @@ Without it, the first remedy would be one that admins rarely want, such as a new
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
-from berth.api.requests import CPU, MEMORY
-from berth.core.framework.preemption.eligibility import NEVER
 from berth.simulated.controllers.state import full_kind
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.cause_kinds import is_too_full
 from berth.tools.explain.diagnosis import (
     Diagnosis,
 )
 from berth.tools.explain.document import UsualFix
-from berth.tools.explain.formatting import ON_HOST_NETWORK
+from berth.tools.explain.formatting import ON_HOST_NETWORK, SEES_ALL, listed
 from berth.tools.explain.nodes.daemon_causes import service_of
-from berth.tools.explain.unverified_advice import full_nodes, pods_on
 from berth.tools.remedies.templates import controllers_above
 
 
@@ -25,8 +23,9 @@ def with_customary_fix(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> D
     if found.usual_fix:
         text = _port_of_generated_daemon_set(world, pod, found)
     else:
-        text = _rollout_of_operator(world, pod, found) or _daemon_priority(world, pod, found)
-    return replace(found, usual_fix=UsualFix(text, is_first=True)) if text else found
+        text = _rollout_of_operator(world, pod, found)
+    fix = UsualFix(text, is_first=True) if text else found.usual_fix or _higher_priority(world, pod, found)
+    return replace(found, usual_fix=fix)
 
 
 def _port_of_generated_daemon_set(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> str:
@@ -57,22 +56,23 @@ def _rollout_of_operator(world: SimulatedCluster, pod: Pod, found: Diagnosis) ->
     )
 
 
-def _daemon_priority(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> str:
-    """Suggest a higher priority for a DaemonSet on a full node.
+def _higher_priority(world: SimulatedCluster, pod: Pod, found: Diagnosis) -> UsualFix | None:
+    """Suggest a higher priority if the pod would then preempt, and a new node can take its victims.
 
-    The search rejects that remedy if the victims fit on no other node. But only the victims can use a new node.
+    The search rejects that remedy if the victims fit on no existing node. But a DaemonSet's pod cannot use a new node
+    itself, and an autoscaler that has announced a node would add it for the victims too.
     """
-    lack = found.because
-    may_preempt = world.cluster.preemptions.is_enabled_for(pod) and pod.spec.preemption_policy != NEVER
-    if not (pod.metadata.is_of_daemon_set and may_preempt and lack.resource in (CPU, MEMORY)):
-        return ""
-    if any(each.is_single("priority") for each in found.remedies):
-        return ""
-    others = (each for each in pods_on(world.cluster, full_nodes(found)) if not each.pod.metadata.is_of_daemon_set)
-    freed = sum(each.taken.get(lack.resource, 0) for each in others if each.priority == pod.priority)
-    if not freed or (lack.largest or 0) + freed < (lack.asked or 0):
-        return ""
-    return (
-        "give the DaemonSet a higher priority with a PriorityClass, so that it preempts pods on full nodes; "
-        "those pods may then need a new node"
-    )
+    is_daemon = pod.metadata.is_of_daemon_set
+    kinds = {each.kind for each in found.remedies}
+    is_batch_job = found.quota or found.group
+    if not (is_daemon or "wait" in kinds) or "priority" in kinds or is_batch_job or not is_too_full(found.because):
+        return None
+    raised = replace(pod, spec=replace(pod.spec, priority=pod.priority + 1))
+    victims = [each.pod for each in world.scheduler.dry_runs().attempt(raised).victims]
+    if not victims or any(each.metadata.is_of_daemon_set for each in victims):
+        return None
+    if is_daemon:
+        text = "give the DaemonSet a higher priority with a PriorityClass, so that it preempts pods on full nodes"
+        return UsualFix(f"{text}; those pods may then need a new node", is_first=True)
+    names = listed(dict.fromkeys(SEES_ALL.workload_name(each, pod.metadata.namespace) for each in victims))
+    return UsualFix(f"if it cannot wait, give it a higher priority, so that pods of {names} wait for the node instead")

@@ -42,6 +42,8 @@ def remedy_lines(found: Explanation, wide: bool) -> list[str]:
     is_usual = bool(usual and found.finding and found.finding.advice == usual.text)
     lines = advice_lines(found.finding) if found.finding and not is_verified else []
     remedies = _worth_showing(found, is_verified=is_verified, is_usual=is_usual)
+    if usual and not is_usual and len(remedies) + (not is_verified) == _MAX_REMEDIES and is_drastic(remedies[-1]):
+        remedies.pop()  # makes room for the usual fix
     if wide:  # the others follow, so that a remedy has the same number in both outputs
         remedies += [each for each in found.remedies if each not in remedies]
     if remedies:

@@ -17,6 +17,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.jobs.group_kinds import DAEMON_SET
 from berth.core.cluster.stores.kinds import NODE, POD
 from berth.core.config.versions import notes_on_version
+from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.must_wait import CUT_SHORT, Progress, Unfinished
 from berth.core.scheduler import Scheduler
 from berth.process.runtime.process import Process
@@ -35,6 +36,7 @@ from berth.tools.explain.document import Because, Explanation, Finding
 from berth.tools.explain.explanation import diagnose
 from berth.tools.explain.formatting import SEES_ALL, Viewer
 from berth.tools.explain.pods.by_status import diagnose_untried
+from berth.tools.explain.refusals import with_preemption_refusal
 from berth.tools.records.capture import capture, header_of
 from berth.tools.records.encoding import LineEncoder
 from berth.tools.records.recording_files import compress
@@ -184,7 +186,7 @@ def explanation_steps(
         if (placed.info if placed else dry_runs.info(pod)).is_large:  # its dry runs and messages would take up to 0.5 s
             return diagnose_untried(dry_runs, pod, viewer)
         try:
-            before = diagnose(dry_runs, pod, viewer=viewer, turns=queue_order_in_leader(dry_runs) or ())
+            before = _diagnose(dry_runs, pod, viewer)
             if CUT_SHORT in progress.kept:
                 return with_limits(before, _CUT_SHORT)
             if (
@@ -198,14 +200,18 @@ def explanation_steps(
 
             remedies, searched = yield from own_remedies(dry_runs, pod, sees_nodes=viewer.sees_nodes)
             if find_pod() is pod:
-                turns = queue_order_in_leader(dry_runs) or ()
-                after = diagnose(dry_runs, pod, viewer=viewer, turns=turns)
+                after = _diagnose(dry_runs, pod, viewer)
                 if (after.state, after.message) == (before.state, before.message):
                     return diagnosis.with_remedies(after, remedies, searched)
             yield
         except Unfinished as unfinished:
             yield from unfinished.steps
     return None
+
+
+def _diagnose(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Diagnosis:
+    found = diagnose(dry_runs, pod, viewer=viewer, turns=queue_order_in_leader(dry_runs) or ())
+    return with_preemption_refusal(found, pod, dry_runs, viewer)
 
 
 def dump_steps(scheduler: Scheduler, minor: str, server: str = "") -> Generator[None, None, bytes]:

@@ -22,13 +22,12 @@ from berth.tools.explain.diagnosis import (
     with_finding,
     with_remedies,
 )
-from berth.tools.explain.document import Because, Finding, UsualFix
+from berth.tools.explain.document import Because, Finding
 from berth.tools.explain.facts.claim_facts import NO_PROVISIONER
 from berth.tools.explain.facts.taints import condition_text
 from berth.tools.explain.formatting import duration_text, listed, quoted, sentence
-from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.events import Event, Events
-from berth.tools.explain.messages.known_errors import NO_GUESS, fix_for_autoscaler, fix_for_empty_pool, usual_fix
+from berth.tools.explain.messages.known_errors import NO_GUESS, usual_fix
 from berth.tools.explain.messages.kueue_objects import AllOf
 from berth.tools.explain.messages.kueue_rejections import KueueRejection, KueueRejections, has_kueue_gate
 from berth.tools.explain.messages.last_attempt import last_message
@@ -37,16 +36,6 @@ from berth.tools.explain.remedy import SearchSummary
 
 DEAD_NODE: Final = "dead-node"
 STARTING: Final = ("ContainerCreating", "PodInitializing")
-_SOLVED_BY_NEW_NODE: Final[tuple[CauseKind, ...]] = (
-    "full",
-    "pieces",
-    "combination",
-    "pod-limit",
-    "spread",
-    "anti-affinity",
-    "port",
-    "last-attempt",
-)
 _PULL_FAILS: Final = ("ErrImagePull", "ImagePullBackOff")
 _OF_ACCESS_MODES: Final = re.compile(r"access ?mode|multi.?node|(Write|Only)Many|capabilit", re.IGNORECASE)
 _IMPLIED_REGISTRIES: Final = ("", "docker.io/", "docker.io/library/")  # a node lists images by their full names
@@ -105,8 +94,6 @@ class ComponentMessages:
             quotes.insert(0, f"{answer.reporter} {verb} for {pod.metadata.name}: {quoted(answer.message)}.")
             if answer.is_coming and not found.remedies:
                 found = with_advice(found, "wait for the node that was announced")
-            elif not answer.is_coming:
-                found = _with_declined_scale_up(found, answer.message)
         return replace(found, quotes=tuple(quotes))
 
     def start_obstacle(self, pod: Pod) -> Finding | None:
@@ -270,25 +257,6 @@ class ComponentMessages:
                 event = max(informative, key=lambda each: each.is_warning, default=None)
                 if event and quoted(event.message) not in cause_text(found):
                     yield f'an event of the claim "{name}" says {quoted(event.message)}'
-
-
-def _with_declined_scale_up(found: Diagnosis, message: str) -> Diagnosis:
-    """Add advice to an explanation, based on the *message* in which an autoscaler declines to add a node.
-
-    If no node has a requested resource, the node pool may be scaled to zero. Only the autoscaler then knows why the
-    pool does not match the pod, so its reason becomes the main cause.
-    """
-    because = found.because
-    is_on_no_node = because.kind == "too-large" and bool(because.resource) and not because.largest
-    if is_on_no_node and (finding := fix_for_empty_pool(message, because.resource)):
-        return with_finding(replace(found, usual_fix=UsualFix(finding.advice, is_first=True)), finding)
-    fix = fix_for_autoscaler(message)
-    return replace(found, usual_fix=UsualFix(fix, _new_node_may_help(because))) if fix else found
-
-
-def _new_node_may_help(because: Because) -> bool:
-    """Return True if one more node like the existing ones would probably let the pod be scheduled."""
-    return because.kind in _SOLVED_BY_NEW_NODE or (because.kind == "label" and because.free is not None)
 
 
 def _kubectl(*words: str) -> str:

@@ -47,6 +47,10 @@ class AutoscalerAnswer(NamedTuple):
     message: str
     has_come: bool = False
 
+    @property
+    def is_karpenter(self) -> bool:
+        return self.reporter.startswith(_LIKE_KARPENTER)
+
 
 class _Source(ApiStruct, frozen=True):
     component: str = ""

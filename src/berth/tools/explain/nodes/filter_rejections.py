@@ -71,6 +71,7 @@ from berth.tools.explain.formatting import (
 )
 from berth.tools.explain.kinds import Culprit
 from berth.tools.explain.messages.last_attempt import advice_on_plugin
+from berth.tools.explain.nodes.empty_nodes import DEVICES, VOLUME_LIMITS, ExceededNodes
 from berth.v1 import Pod as PodView
 
 _MOST_READ: Final = 32  # rules of a pod, nodes, or values of a label; there may be thousands
@@ -144,7 +145,8 @@ class _Place(NamedTuple):
 class Obstacles:
     """Turns one pod's Filter rejections into readable causes. Use it only inside ``with dry_runs.asking()``."""
 
-    def __init__(self, dry_runs: DryRunScheduler, verdicts: Verdicts, viewer: Viewer) -> None:
+    def __init__(self, dry_runs: DryRunScheduler, verdicts: Verdicts, viewer: Viewer, exceeded: ExceededNodes) -> None:
+        self._exceeded = exceeded
         self._cluster = dry_runs.cluster
         self._table = verdicts.table
         self._viewer = viewer
@@ -196,6 +198,10 @@ class Obstacles:
             clause = f"{nodes} {nodes.verb('keeps', 'keep')} room for {daemon_sets}"
             return Obstacle(Because("plugin", subject=status.plugin), clause, advice, f"room for {daemon_sets}")
         return Obstacle(Because("plugin", subject=status.plugin), clause, advice, quote=status.message)
+
+    def exceeds(self, plugin: str, rows: Rows) -> bool:
+        """Return True if the *plugin* would reject all these nodes even if they ran only their DaemonSets."""
+        return self._exceeded.get(plugin, frozenset()).issuperset(rows.tolist())
 
     def untolerated(self, taints: tuple[Taint, ...]) -> str:
         return listed(dict.fromkeys(map(taint_text, self._untolerated_taints(taints))))
@@ -591,17 +597,27 @@ class Obstacles:
         if len(limits) == 1 and self._viewer.sees_nodes:
             ((driver, count),) = limits
             limit = limit if count is None else f"the limit of {counted(count, 'attached volume')} for {driver}"
+        because = Because("plugin", subject=VOLUME_LIMITS)
+        if self.exceeds(VOLUME_LIMITS, rows):
+            clause = f"its own volumes exceed {limit} on {self.subject(rows, nodes)}"
+            advice = "give the pod fewer volumes, or use a machine type that can attach more"
+            return Obstacle(replace(because, exceeds_nodes=True), clause, advice)
         clause = f"on {self.subject(rows, nodes)}, its volumes would exceed {limit}"
         advice = f"stop or move pods that have volumes, or {nodes.words.add_node}"
-        return Obstacle(Because("plugin", subject="NodeVolumeLimits"), clause, advice)
+        return Obstacle(because, clause, advice)
 
-    def _devices(self, _rows: Rows, nodes: Share) -> Obstacle:
+    def _devices(self, rows: Rows, nodes: Share) -> Obstacle:
         names = listed(f'"{each.resource_claim_name or each.name}"' for each in self._pod.pod.spec.resource_claims)
         wanted = f"its claim {names}" if names else "its extended resources"
+        because = Because("devices", subject=names.strip('"'))
+        if self.exceeds(DEVICES, rows):
+            clause = f"{nodes} {nodes.verb('has', 'have')} too few devices that match {wanted}, free or in use"
+            advice = (
+                "check that the DRA driver publishes such devices in ResourceSlices, or request fewer or other devices"
+            )
+            return Obstacle(replace(because, exceeds_nodes=True), clause, advice)
         clause = f"{nodes} {nodes.verb('has', 'have')} too few free devices that match {wanted}"
-        return Obstacle(
-            Because("devices", subject=names.strip('"')), clause, "free or add such devices, or request other devices"
-        )
+        return Obstacle(because, clause, "free or add such devices, or request other devices")
 
     def _uneven_zones(self, rows: Rows, nodes: Share) -> Obstacle | None:
         plugin = getattr(self._verdicts.profile.plugins[_NUMA], "plugin", None)
@@ -624,7 +640,7 @@ def _numa_zones(nodes: Share, *, is_hopeless: bool) -> Obstacle:
     if is_hopeless:
         clause = f"its requests do not fit the NUMA zones of {nodes}, so the kubelet would reject it even when idle"
         advice = "request no more than one zone has, or change the kubelet's topologyManagerPolicy"
-        return Obstacle(because, clause, advice, "does not fit the NUMA zones")
+        return Obstacle(replace(because, exceeds_nodes=True), clause, advice, "does not fit the NUMA zones")
     clause = f"on {nodes}, too little is known to be free within the NUMA zones, so the kubelet might reject it"
     advice = "wait until other pods end and the zones are reported again, or lower the request"
     return Obstacle(because, clause, advice, "too little is free within a NUMA zone")

@@ -158,6 +158,10 @@ class FreeResources:
         common = [
             name for name in short_resources(statuses[0]) if all(name in short_resources(each) for each in statuses)
         ]
+        short = list(dict.fromkeys(name for each in statuses for name in short_resources(each)))
+        oversized = self._too_large_together(short, rows, node, words)
+        if oversized and (common or oversized.because.largest):
+            return oversized
         if common:
             common.sort(key=lambda name: (not is_extended(name), self.free(name, rows).max() / self._pod.asked[name]))
             too_large = filter(None, (self._too_large(each, rows, node, words) for each in common))
@@ -168,7 +172,6 @@ class FreeResources:
             others = [amount_text(name, self._pod.asked[name]) for name in common if name not in named]
             also = [f"no {node} has {listed(others, 'or')} free either"] if others else []
             return replace(found, more=(*found.more, *also, *_origins(self._pod.pod, found.because.resource)))
-        short = dict.fromkeys(name for each in statuses for name in short_resources(each))
         if all(TOO_MANY_PODS in each.reasons for each in statuses):
             limit = int(self._table.allowed_pods[rows].max())
             is_same = limit == self._table.allowed_pods[rows].min()
@@ -185,7 +188,29 @@ class FreeResources:
             needs.append("a place for one more pod")
         none_has = words.none_has if len(rows) == total else f"no {node} has"
         clause = f"{none_has} {listed(needs)} free at once"
-        return Obstacle(Because("combination"), clause, _ADVICE.format(words.add_node), omits_nodes=True)
+        advice = f"{words.add_qualified_node} that has all of that" if oversized else _ADVICE.format(words.add_node)
+        return Obstacle(Because("combination", exceeds_nodes=bool(oversized)), clause, advice, omits_nodes=True)
+
+    def exceeds(self, resources: Sequence[str], rows: Rows) -> bool:
+        """Return True if none of the nodes would have enough of all *resources*, even if only DaemonSets ran there."""
+        return bool(resources) and not any(True for _ in self._large_enough(resources, rows))
+
+    def _large_enough(self, resources: Sequence[str], rows: Rows) -> Iterator[int]:
+        spare = {name: self._amounts(name)[0] - self._pod.asked[name] for name in resources}
+        for row in rows[np.all([each[rows] >= 0 for each in spare.values()], axis=0)].tolist():
+            daemons = daemon_requests(self._table, row)
+            if all(each.item(row) >= daemons[name] for name, each in spare.items()):
+                yield row
+
+    def _too_large_together(self, short: Sequence[str], rows: Rows, node: str, words: NodeWords) -> Obstacle | None:
+        """Describe a pod whose requests each fit some empty node, but that fits none with all of them."""
+        if not self.exceeds(short, rows) or any(self.exceeds([each], rows) for each in short):
+            return None
+        ordered = sorted(short, key=is_extended, reverse=True)
+        count = next(count for count in range(len(ordered)) if self.exceeds(ordered[: count + 1], rows))
+        met = ordered[:count]
+        node += f" with {listed(amount_text(each, self._pod.asked[each]) for each in met)}"
+        return self._too_large(ordered[count], np.array(list(self._large_enough(met, rows))), node, words)
 
     def _with_other_oversized(
         self, found: Obstacle, short: Sequence[str], rows: Rows, node: str
@@ -264,7 +289,9 @@ class FreeResources:
             advice = f"{advice}, or split the work into pods that ask for at most {largest}"
         elif largest:
             advice = f"lower the request, or {advice}"
-        return Obstacle(Because("too-large", resource, asked, largest), clause, advice, omits_nodes=True)
+        return Obstacle(
+            Because("too-large", resource, asked, largest, exceeds_nodes=True), clause, advice, omits_nodes=True
+        )
 
     def _has_nominated(self, rows: Rows) -> bool:
         return not self._verdicts.nominated.by_row.keys().isdisjoint(rows.tolist())

@@ -14,11 +14,13 @@ import msgspec
 import numpy as np
 from msgspec.structs import replace
 
+from berth.api.pod import Pod
 from berth.api.requests import is_extended
 from berth.api.tolerations import CORDON
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.reservations.victim_policy import Preemptor
 from berth.core.dry_runs import DryRunScheduler
+from berth.core.framework.interface import Scope
 from berth.core.framework.preemption.victim_units import evictable
 from berth.core.framework.status import Code, Status
 from berth.core.scheduling.dry_run_verdicts import Verdicts, equal_columns
@@ -37,6 +39,7 @@ from berth.tools.explain.formatting import (
 )
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.nodes.daemon_causes import OWN_NODE, on_own_node, own_node
+from berth.tools.explain.nodes.empty_nodes import ExceededNodes, exceeded_nodes, has_limit_rejections
 from berth.tools.explain.nodes.filter_rejections import Obstacle, Obstacles
 from berth.tools.explain.nodes.free_resources import FIT, FreeResources, short_resources
 from berth.tools.explain.nodes.reported_rejections import advice_on_daemon_port
@@ -91,19 +94,22 @@ class _NodeGroup(msgspec.Struct, eq=False):
 class Survey:
     """Groups nodes by their Filter results for one pod, and finds the main cause. Use it inside `dry_runs.asking()`."""
 
-    def __init__(self, dry_runs: DryRunScheduler, verdicts: Verdicts, viewer: Viewer) -> None:
-        self._verdicts = verdicts
+    def __init__(
+        self, dry_runs: DryRunScheduler, verdicts: Verdicts, viewer: Viewer, exceeded: ExceededNodes | None = None
+    ) -> None:
+        self.verdicts = verdicts
         self._table = verdicts.table
         self._viewer = viewer
         self._cluster = dry_runs.cluster
-        self._obstacles = Obstacles(dry_runs, verdicts, viewer)
+        self._obstacles = Obstacles(dry_runs, verdicts, viewer, exceeded or {})
         self._free_resources = FreeResources(dry_runs.cluster, verdicts, viewer)
+        self._node_filters = {each.name for each in verdicts.profile.filter if each.scope is Scope.NODE}
         self._kinds = sorted(self._all_kinds(), key=lambda kind: kind.distance)
 
     def _all_kinds(self) -> Iterator[_NodeGroup]:
         """Group the nodes by Filter results. Nodes that only taints rule out are split further, by these taints."""
-        for rows, codes in self._verdicts.kinds():
-            statuses = {plugin: self._verdicts.status(plugin, code) for plugin, code in codes}
+        for rows, codes in self.verdicts.kinds():
+            statuses = {plugin: self.verdicts.status(plugin, code) for plugin, code in codes}
             if list(statuses) != [_TAINTS] or not self._viewer.sees_nodes:
                 yield self._kind(rows, statuses)
                 continue
@@ -131,7 +137,7 @@ class Survey:
 
     def node_kinds(self) -> tuple[NodeKind, ...]:
         """Return the node groups for `Explanation.nodes`. Each lists the PreFilter rejections first."""
-        of_pod = [Verdict(each.plugin, each.code.label, each.reasons, whole_pod=True) for each in self._verdicts.of_pod]
+        of_pod = [Verdict(each.plugin, each.code.label, each.reasons, whole_pod=True) for each in self.verdicts.of_pod]
         short = dict.fromkeys(
             each for kind in self._kinds for each in short_resources(kind.statuses.get(FIT, Status()))
         )
@@ -190,7 +196,7 @@ class Survey:
         requests no device, if the taint only marks an outage or another temporary state, or if a node without the taint
         has the device and matches the pod's node affinity.
         """
-        device = next((name for name, amount in self._verdicts.pod.asked.items() if amount and is_extended(name)), "")
+        device = next((name for name, amount in self.verdicts.pod.asked.items() if amount and is_extended(name)), "")
         near = (kind for kind in self._kinds if set(kind.plugins) - {FIT} == {_TAINTS})
         large = [kind for kind in near if not kind.distance.is_too_small]
         taints = (kind.obstacles[_TAINTS] for kind in large)
@@ -202,7 +208,7 @@ class Survey:
         taint = f"the taint {dedicated.because.subject}".rstrip()
         advice = f"tolerate {taint} if these nodes are meant for it"
         if is_full := all(FIT in kind.plugins for kind in large):
-            is_enabled = self._cluster.preemptions.is_enabled_for(self._verdicts.pod.pod)
+            is_enabled = self._cluster.preemptions.is_enabled_for(self.verdicts.pod.pod)
             may_evict = is_enabled and any(map(self._may_preempt, _rows(large).tolist()))
             advice += (
                 "; it may then preempt pods of lower priority"
@@ -228,7 +234,7 @@ class Survey:
 
         Otherwise return "".
         """
-        pod = self._verdicts.pod
+        pod = self.verdicts.pod
         node = own_node(pod) if pod.pod.metadata.is_of_daemon_set and len(rows) == 1 else ""
         return node if node and node == self._table.name(rows.item()) else ""
 
@@ -288,22 +294,23 @@ class Survey:
         is_enabled = self._cluster.preemptions.is_enabled
         found = on_own_node(inner, node, may_preempt=self._may_preempt(row), is_preemption_enabled=is_enabled)
         if inner.because.kind == "port" and not self._viewer.sees_nodes:
-            return replace(found, advice=advice_on_daemon_port(self._verdicts.pod.pod, inner.because.subject))
+            return replace(found, advice=advice_on_daemon_port(self.verdicts.pod.pod, inner.because.subject))
         return found
 
     def _may_preempt(self, row: int) -> bool:
-        return bool(evictable(self._cluster, Preemptor.of(self._verdicts.pod), list(self._table.pods(row).values())))
+        return bool(evictable(self._cluster, Preemptor.of(self.verdicts.pod), list(self._table.pods(row).values())))
 
     def _among(self, kinds: Sequence[_NodeGroup], total: int, words: NodeWords = WHOLE_CLUSTER) -> Obstacle:
         """Describe why the node group that comes closest to fitting the pod, ``kinds[0]``, rejects it.
 
         If several plugins reject that group, the main cause is the plugin that rejects the most nodes in all *kinds*.
-        The others become a detail. *total* is the node count for which the text says "all nodes".
+        A limit that the pod exceeds even alone precedes rules about other pods. The others become a detail.
+        *total* is the node count for which the text says "all nodes".
         """
         first = kinds[0]
-        plugin, *others = sorted(
-            first.plugins, key=lambda each: -sum(len(kind.rows) for kind in kinds if each in kind.statuses)
-        )
+        by_count = sorted(first.plugins, key=lambda it: -sum(len(kind.rows) for kind in kinds if it in kind.statuses))
+        exceeded = self._exceeded_plugin(kinds) if self._depends_on_pods(first, by_count[0]) else ""
+        plugin, *others = sorted(by_count, key=lambda each: each != exceeded)
         status = first.statuses[plugin]
         if plugin == FIT:
             suitable = [kind for kind in kinds if FIT in kind.statuses and set(kind.plugins) <= set(first.plugins)]
@@ -318,6 +325,21 @@ class Survey:
         if plugin not in (FIT, _TAINTS, _CORDONS):
             return self._with_second_rule(found, kinds, total)
         return self._with_closed_nodes(found, kinds, total)
+
+    def _depends_on_pods(self, kind: _NodeGroup, plugin: str) -> bool:
+        """Return True if the advice for the *plugin*'s rejection may be to remove pods, or to add an equal node."""
+        is_affinity = plugin != FIT and kind.obstacles[plugin].because.kind == "affinity"
+        return plugin not in self._node_filters and not is_affinity
+
+    def _exceeded_plugin(self, kinds: Sequence[_NodeGroup]) -> str:
+        """Return the plugin whose limit the pod exceeds on all nodes that are as open to it as ``kinds[0]``, or ""."""
+        first = kinds[0]
+        open_kinds = [kind for kind in kinds if self._node_filters.intersection(kind.plugins) <= set(first.plugins)]
+        rows = _rows(open_kinds)
+        short = {name for kind in open_kinds for name in short_resources(kind.statuses.get(FIT, Status()))}
+        if FIT in first.plugins and self._free_resources.exceeds(list(short), rows):
+            return FIT
+        return next((each for each in first.plugins if self._obstacles.exceeds(each, rows)), "")
 
     def _with_second_rule(self, found: Obstacle, kinds: Sequence[_NodeGroup], total: int) -> Obstacle:
         """Add to the cause *found*, which is about ``kinds[0]``, the one rule that excludes the next closest nodes."""
@@ -361,6 +383,15 @@ class Survey:
             return found
         remark = "; ".join(clauses.values())
         return replace(found, more=(*found.more, remark), cordon_remark="" if _TAINTS in clauses else remark)
+
+
+def survey_of(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Survey:
+    """Run the filters for a pending pod, and compare it with empty nodes if attachments or devices are short."""
+    verdicts = dry_runs.verdicts(pod)
+    if not has_limit_rejections(verdicts):
+        return Survey(dry_runs, verdicts, viewer)
+    exceeded = exceeded_nodes(dry_runs, verdicts)
+    return Survey(dry_runs, dry_runs.verdicts(pod), viewer, exceeded)
 
 
 def _words_within(outer: Obstacle, first_node: str) -> NodeWords:

@@ -27,7 +27,7 @@ def with_terminating_pods(dry_runs: DryRunScheduler, pod: Pod, obstacle: Obstacl
     over 20,000 scheduled pods. Call this function within `DryRunScheduler.asking`.
     """
     cluster = dry_runs.cluster
-    if obstacle.because.kind == "too-large" or cluster.group_of(pod):
+    if obstacle.because.exceeds_nodes or cluster.group_of(pod):
         return obstacle
     if len(cluster.placed_pods()) > MOST_PODS_READ:
         return obstacle

@@ -33,7 +33,7 @@ from berth.tools.explain.formatting import (
 )
 from berth.tools.explain.messages import last_attempt
 from berth.tools.explain.messages.last_attempt import last_message
-from berth.tools.explain.nodes.main_rejection import Survey
+from berth.tools.explain.nodes.main_rejection import survey_of
 from berth.tools.explain.nodes.placeholder_causes import of_placeholders
 from berth.tools.explain.nodes.reported_rejections import (
     failed_binding,
@@ -156,10 +156,10 @@ def _not_fitting(dry_runs: DryRunScheduler, pod: Pod, attempt: DryRunResult, vie
 
 
 def _rejected(dry_runs: DryRunScheduler, pod: Pod, attempt: DryRunResult, viewer: Viewer) -> Diagnosis:
-    verdicts = dry_runs.verdicts(pod)
+    survey = survey_of(dry_runs, pod, viewer)
+    verdicts = survey.verdicts
     no_reclaim = quota_facts.reclaim_failure(dry_runs, pod, attempt)
     preemption = pod_facts.preemption(attempt, pod, viewer, no_reclaim)
-    survey = Survey(dry_runs, verdicts, viewer)
     if attempt.gated_by:
         obstacle = of_gate(dry_runs, pod, attempt, viewer)
         obstacle = with_reported_deferral(obstacle, attempt.status.message, dry_runs.now_s)

@@ -103,7 +103,7 @@ def with_mistake(found: Diagnosis, pod: Pod, mistake: Mistake) -> Diagnosis:
     """Return the pod's diagnosis *found* with the detected *mistake* as its main cause, in the first sentence."""
     because = Because(mistake.because) if mistake.because else found.because
     root_cause = RootCause(frozenset(each.kind for each in mistake.candidates), mistake.is_prior)
-    found = replace(found, root_cause=root_cause, usual_fix=None)  # a usual fix was for the cause that the filters give
+    found = replace(found, root_cause=root_cause, usual_fix=None, refusal="")  # these were for the symptom
     finding = Finding(mistake.clause, mistake.advice, command=mistake.command)
     if found.state == "bound":
         return on_its_node(found, pod, finding)
