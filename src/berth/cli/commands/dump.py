@@ -20,10 +20,11 @@ from berth.core.registry import IN_TREE
 from berth.process.runtime.garbage_collection import paused_collector
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot
-from berth.tools.copies.assumed_config import schedulers_with_quotas, server_of, version_notes, with_assumed_plugins
+from berth.tools.copies.assumed_config import assumed_scheduler, server_of, version_notes, with_assumed_plugins
 from berth.tools.copies.copy_configs import config_for
 from berth.tools.copies.options import CopyOptions, Rules
 from berth.tools.copies.reading import read_sources
+from berth.tools.copies.signs_of_berth import schedulers_with_quotas
 from berth.tools.explain.formatting import counted, listed
 from berth.tools.records.capture import capture, recorded_config
 from berth.tools.records.config_variants import configs_without
@@ -54,8 +55,10 @@ def _run(args: argparse.Namespace, on_loaded: Callable[[], None]) -> int:
     rules = options.rules
     snapshot = read_sources(options, lazy_running_pods=True, with_metrics=True)
     state, origin = asyncio.run(_from_leader(options)) if options.is_about_leader else ([], snapshot.origin)
-    if not (state or args.config):
+    assumed = "" if state or args.config else assumed_scheduler(snapshot)
+    if assumed:
         snapshot = with_assumed_plugins(snapshot, schedulers_with_quotas(snapshot))
+    snapshot = replace(snapshot, assumed_scheduler=assumed)
     lines = list(
         dump_lines(state, snapshot.objects, snapshot.metrics.objects) if state else _from_world(rules, snapshot)
     )
@@ -129,6 +132,7 @@ def _from_world(rules: Rules, snapshot: Snapshot) -> Iterator[bytes]:
     )
     config = recorded_config(effective.config, effective.row.minor, effective.features.gates)
     header = replace(header, config=config)  # the copy's configuration lacks the extenders' verbs
+    header = replace(header, assumed_scheduler=snapshot.assumed_scheduler)
     return dump_lines((header, *state), world.all_but_pods(), snapshot.metrics.objects)
 
 

@@ -19,6 +19,7 @@ from berth.core.cluster.change_feed import Feed, ordered
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.groups import Groups
 from berth.core.cluster.pods import DEFAULT_RULES, PlacedPod, PodInfo
+from berth.core.cluster.profile_owners import ProfileOwners
 from berth.core.cluster.reservations.node_reservations import NodeReservation, NodeReservations
 from berth.core.cluster.reservations.nominations import Nominations
 from berth.core.cluster.reservations.preemption_backoff import PreemptionBackoff
@@ -149,12 +150,12 @@ class Cluster:
         self.node_feed = Feed(lambda: map(self.table.node, self.table.live_rows().tolist()))
         self.groups = Groups(self)
         self.nominations = Nominations(self._pod_changed)
-        self.preemptions = Preemptions()
+        self._attached: dict[object, Any] = {}
+        self.preemptions = Preemptions(self.attached(ProfileOwners))
         self.reservations = NodeReservations(self.nominations, self.preemptions)
         self.pod_event_handlers: list[PodEventHandler] = []
         self.nodes_version = 0
         self.watch_version = 0
-        self._attached: dict[object, Any] = {}
 
     def attached[T](self, kind: Callable[[Cluster], T]) -> T:
         """Return the one instance of `kind(cluster)` that belongs to this cache, creating it on first use.

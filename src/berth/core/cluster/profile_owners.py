@@ -1,6 +1,6 @@
 """`ProfileOwners`: which profiles of a simulated cluster stand for schedulers other than Berth."""
 
-from berth.core.cluster.cache import Cluster
+from berth.api.pod import Pod
 
 
 class ProfileOwners:
@@ -9,10 +9,14 @@ class ProfileOwners:
     Both sets are empty in a running scheduler. Get the instance with `Cluster.attached`.
 
     Attributes:
-        of_kube_scheduler: the profiles that stand for kube-scheduler, which does not read Berth's annotations.
+        of_kube_scheduler: the profiles that stand for kube-scheduler. It reads none of Berth's annotations and
+            settings, and knows no queues.
         assumed: the profiles that no known configuration of Berth has. They may belong to any scheduler.
     """
 
-    def __init__(self, _cluster: Cluster) -> None:
+    def __init__(self, _cluster: object) -> None:
         self.of_kube_scheduler = frozenset[str]()
         self.assumed = frozenset[str]()
+
+    def is_for_kube_scheduler(self, pod: Pod) -> bool:
+        return pod.spec.scheduler_name in self.of_kube_scheduler

@@ -8,7 +8,7 @@ from berth.core.scheduling.cache_audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.cache_audit import OUTDATED as AUDIT_OUTDATED
 from berth.core.scheduling.core_state import request_rules
 from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
-from berth.core.search.condition_reasons import WAITING_FOR_OTHER_SCHEDULER, WAITING_FOR_WATCH
+from berth.core.search.condition_reasons import OWN_CONDITION_REASONS, WAITING_FOR_OTHER_SCHEDULER, WAITING_FOR_WATCH
 from berth.core.search.gangs.cycle_types import GROUP_UNSCHEDULABLE
 from berth.core.search.gangs.failure_messages import REJECTED_BY_PLUGIN
 from berth.core.search.gangs.fit_upper_bounds import MAX_SHAPES, by_spec, shape_of
@@ -23,6 +23,7 @@ __all__ = [
     "BACKOFF",
     "GROUP_UNSCHEDULABLE",
     "MAX_SHAPES",
+    "OWN_CONDITION_REASONS",
     "POLICY_ANNOTATION",
     "RECOVERY_RESERVATION_S",
     "REJECTED_BY_PLUGIN",

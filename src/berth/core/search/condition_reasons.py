@@ -20,6 +20,17 @@ WAITING_FOR_OTHER_SCHEDULER: Final = ConditionReason("WaitingForOtherScheduler")
 WAITING_FOR_WATCH: Final = ConditionReason("WaitingForWatch")
 INVALID_GROUP: Final = ConditionReason("InvalidPodGroup")
 REFUSED_BY_PLUGIN: Final = ConditionReason("RefusedByPlugin")
+OWN_CONDITION_REASONS: Final = frozenset(  # kube-scheduler gives none of these
+    each.name
+    for each in (
+        WAITING_FOR_QUOTA,
+        WAITING_FOR_GROUP,
+        WAITING_FOR_OTHER_SCHEDULER,
+        WAITING_FOR_WATCH,
+        INVALID_GROUP,
+        REFUSED_BY_PLUGIN,
+    )
+)
 
 
 class Rejected(NamedTuple):

@@ -19,6 +19,7 @@ LAST_DECISIONS: Final = 100  # how many decisions the web page lists; enough to 
 WITHOUT_DATA: Final = " had no data from"  # marks the notes about plugins that results show first
 METRICS_HEAD: Final = {"apiVersion": "metrics.k8s.io/v1beta1", "kind": "PodMetrics"}
 
+AssumedScheduler = Literal["", "Berth", "kube-scheduler"]
 Decided = Literal["bound", "unschedulable", "nominated", "preempted"]
 
 
@@ -85,6 +86,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         virtual_pods: the reservations of a dumped scheduler. Simulations ignore them, as nothing would release them.
         leader: the name of the leader that supplied *config* for a live cluster, if any.
         deployment: the name of Berth's Deployment, if *config* is from its ConfigMap.
+        assumed_scheduler: if *config* is only a guess, the program that was assumed to serve ``default-scheduler``.
         limits: on the pods that the workloads may create.
     """
 
@@ -113,6 +115,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     virtual_pods: Sequence[Pod] = ()
     leader: str = ""
     deployment: str = ""
+    assumed_scheduler: AssumedScheduler = ""
     limits: InputLimits = DEFAULT_LIMITS
 
     @property

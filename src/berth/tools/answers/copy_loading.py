@@ -2,13 +2,15 @@
 
 from msgspec.structs import replace
 
+from berth.api.json_objects import items
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.simulated.worlds.snapshot import Snapshot
+from berth.simulated.worlds.snapshot import AssumedScheduler, Snapshot
 from berth.tools.answers.cluster_copy_answers import CopyAnswers
-from berth.tools.copies.assumed_config import schedulers_with_quotas, with_assumed_plugins, with_default_rules
+from berth.tools.copies.assumed_config import assumed_scheduler, with_assumed_plugins, with_default_rules
 from berth.tools.copies.copy_configs import check_one_config, config_of_copy
 from berth.tools.copies.options import Rules
+from berth.tools.copies.signs_of_berth import schedulers_with_quotas
 from berth.tools.explain.document import ShowCause
 from berth.tools.explain.messages import last_attempt
 from berth.tools.explain.messages.last_attempt import last_message
@@ -25,13 +27,13 @@ def answers_on(
 ) -> CopyAnswers:
     """Load a copy of the cluster. *files* are the manifests in *snapshot* that the user has not applied yet."""
     check_one_config(rules)
-    config = rules.last_file or ("default" if snapshot.config is None else "its own")
-    with_quotas = set() if rules.config_files else schedulers_with_quotas(snapshot)
-    shows_berth = rules.config_files or snapshot.config is not None or DEFAULT_SCHEDULER_NAME in with_quotas
-    if not rules.config_files:
-        snapshot = with_assumed_plugins(snapshot, with_quotas)
+    assumed = "" if rules.config_files else assumed_scheduler(snapshot)
+    if assumed:
+        snapshot = with_assumed_plugins(replace(snapshot, assumed_scheduler=assumed), schedulers_with_quotas(snapshot))
+    if assumed == "kube-scheduler":
+        snapshot = _without_default_profile(snapshot)
     effective = config_of_copy(rules, snapshot)
-    if not shows_berth:
+    if assumed == "kube-scheduler":
         effective = replace(
             effective,
             assumed_profiles=frozenset(each.scheduler_name for each in effective.config.profiles),
@@ -41,12 +43,26 @@ def answers_on(
     world = _with_lookalike_schedulers(world, snapshot)
     if files:
         search = replace(search, files=UnappliedFiles(snapshot, files, world.effective))
-    source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {config} configuration"
+    source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {_config_text(rules, assumed)}"
     source = snapshot.origin if "nodes" in snapshot.refused else source
     answers = CopyAnswers(world, source, search, snapshot.decisions, show_cause)
     if snapshot.decisions and snapshot.decisions[-1].at_s == snapshot.now_s and not rules.are_given:
         answers.procedure.just_bound = snapshot.decisions[-1].pod
     return answers
+
+
+def _without_default_profile(snapshot: Snapshot) -> Snapshot:
+    """Drop the profile ``default-scheduler`` that a dump has guessed, with plugins for simulations of Berth."""
+    if snapshot.config is None:
+        return snapshot
+    others = [each for each in items(snapshot.config, "profiles") if each["schedulerName"] != DEFAULT_SCHEDULER_NAME]
+    return replace(snapshot, config={**snapshot.config, "profiles": others})
+
+
+def _config_text(rules: Rules, assumed: AssumedScheduler) -> str:
+    if assumed:
+        return f"default configuration, assuming that {DEFAULT_SCHEDULER_NAME} is {assumed}"
+    return f"{rules.last_file or 'its own'} configuration"
 
 
 def _with_lookalike_schedulers(world: SimulatedCluster, snapshot: Snapshot) -> SimulatedCluster:

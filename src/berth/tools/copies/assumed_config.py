@@ -15,13 +15,12 @@ from berth.core.config.load import default_config
 from berth.core.config.releases import MINORS, numbers_of
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME, KubeSchedulerProfile
 from berth.core.config.versions import is_served, notes_on_version, unserved_version
-from berth.core.framework.preemption.eligibility import DISABLED
 from berth.simulated.worlds.loading import gates_in_use
-from berth.simulated.worlds.snapshot import Snapshot
+from berth.simulated.worlds.snapshot import AssumedScheduler, Snapshot
 from berth.tools.copies.assumed_network import PLUGIN, assumed_network
+from berth.tools.copies.signs_of_berth import schedulers_of_berth
 from berth.tools.explain.facts.provider_schedulers import WITH_DEFAULT_FILTERS
 from berth.tools.explain.formatting import listed
-from berth.tools.explain.messages.last_attempt import mentions_quotas
 
 _CLAIMS: Final = "persistentvolumeclaims"
 _VOLUMES: Final = "persistentvolumes"
@@ -46,22 +45,38 @@ def for_sources(effective: EffectiveConfig, snapshot: Snapshot, emulated_version
     return _without_blind_filters(effective, snapshot)
 
 
+def assumed_scheduler(snapshot: Snapshot) -> AssumedScheduler:
+    """Return the program that presumably serves ``default-scheduler``, or "" if the configuration is known.
+
+    That is kube-scheduler, unless its reports show Berth. Manifests that come from no cluster, and ask for a network
+    topology, are a question about Berth too.
+    """
+    if snapshot.config is not None:
+        return snapshot.assumed_scheduler
+    has_exported_pods = any(each["kind"] == "Pod" and each["metadata"].get("uid") for each in snapshot.objects)
+    is_plan = not (snapshot.version or snapshot.running or has_exported_pods)
+    is_berth = DEFAULT_SCHEDULER_NAME in schedulers_of_berth(snapshot) or (is_plan and assumed_network(snapshot))
+    return "Berth" if is_berth else "kube-scheduler"
+
+
 def with_assumed_plugins(snapshot: Snapshot, with_quotas: Collection[str] = ()) -> Snapshot:
     """Give a snapshot without a configuration one with the plugins that its objects call for, and a note that says so.
 
-    These are the plugins for the network, and those for quotas in the profiles *with_quotas*.
+    These are the plugins for the network, and those for quotas in the profiles *with_quotas*. If the snapshot assumes
+    kube-scheduler, the profile ``default-scheduler`` gets none of them.
     """
     if snapshot.config is not None:
         return snapshot
     kinds = {f"{each['kind']}.{each['apiVersion'].partition('/')[0]}" for each in snapshot.objects}
     api = next((name for name, reader in READERS.items() if with_quotas and reader.kind.name in kinds), None)
-    network = assumed_network(snapshot)
+    is_default_berth = snapshot.assumed_scheduler != "kube-scheduler"
+    network = assumed_network(snapshot) if is_default_berth or api else None
     if api is None and network is None:
         return snapshot
     of_quotas = ["CapacityScheduling", *["VolcanoGangs"] * (api == "Volcano")] if api else []  # as the chart does
     of_network = network.plugins if network else []
     args = {"CapacityScheduling": {"queuesFrom": api}, PLUGIN: {"levels": network.levels if network else []}}
-    plugins = {DEFAULT_SCHEDULER_NAME: of_network} if network else {}
+    plugins = {DEFAULT_SCHEDULER_NAME: of_network} if network and is_default_berth else {}
     plugins |= dict.fromkeys(with_quotas if api else (), enabled := list(dict.fromkeys((*of_quotas, *of_network))))
     config: JsonObject = {**_CONFIG_HEAD, "profiles": [_profile(name, plugins[name], args) for name in sorted(plugins)]}
     groups = (each for each in snapshot.objects if each["kind"] == "PodGroup")
@@ -80,19 +95,6 @@ def _profile(scheduler_name: str, enabled: Collection[str], args: Mapping[str, o
         "plugins": {"multiPoint": {"enabled": [{"name": name} for name in enabled]}, **sorters},
         "pluginConfig": [{"name": name, "args": args[name]} for name in enabled if name in args],
     }
-
-
-def schedulers_with_quotas(snapshot: Snapshot) -> set[str]:
-    """Return the schedulers whose messages on waiting pods show that they enforce quotas."""
-    waiting = (each for each in snapshot.objects if each["kind"] == "Pod" and not _pod_spec(each).get("nodeName"))
-    told = (each for each in waiting if mentions_quotas(str(_field(each, "status").get("conditions"))))
-    return {str(_pod_spec(each).get("schedulerName") or DEFAULT_SCHEDULER_NAME) for each in told}
-
-
-def shows_disabled_preemption(snapshot: Snapshot) -> bool:
-    """Return True if the message on a pending pod says that its scheduler runs with `preemption: false`."""
-    waiting = (each for each in snapshot.objects if each["kind"] == "Pod" and not _pod_spec(each).get("nodeName"))
-    return any(DISABLED.rstrip(".") in str(_field(each, "status").get("conditions")) for each in waiting)
 
 
 def schedulers_with_gangs(snapshot: Snapshot) -> set[str]:
@@ -141,18 +143,19 @@ def with_default_rules(effective: EffectiveConfig, names: Collection[str], snaps
     (default,) = default_config(effective.row, effective.features.gates).profiles
     config = replace(effective.config, profiles=(*own, *(replace(default, scheduler_name=name) for name in names)))
     note = f"The pods of {listed(names)} get the default rules here. That scheduler may prefer other nodes."
-    note += quota_caveat(effective)
+    of_kube_scheduler = set(names) & set(WITH_DEFAULT_FILTERS)
+    note += "" if of_kube_scheduler.issuperset(names) else _quota_caveat(effective)
     effective = replace(
         effective,
         config=config,
         notes=(*effective.notes, note),
         assumed_profiles=effective.assumed_profiles.union(names),
-        profiles_of_kube_scheduler=effective.profiles_of_kube_scheduler | (set(names) & set(WITH_DEFAULT_FILTERS)),
+        profiles_of_kube_scheduler=effective.profiles_of_kube_scheduler | of_kube_scheduler,
     )
     return _without_blind_filters(effective, snapshot)
 
 
-def quota_caveat(effective: EffectiveConfig) -> str:
+def _quota_caveat(effective: EffectiveConfig) -> str:
     """Return the sentence that a note on an added default profile needs if quotas are on, or else an empty string.
 
     All profiles of one scheduler share its preemption policy, so the pods of the added profile reclaim quota too.

@@ -20,14 +20,12 @@ from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.configs.config_loading import load_config, registry_of
 from berth.tools.copies.assumed_config import (
     for_sources,
-    quota_caveat,
     schedulers_with_gangs,
-    schedulers_with_quotas,
-    shows_disabled_preemption,
     with_assumed_plugins,
 )
 from berth.tools.copies.missing_plugins import without_missing_plugins
 from berth.tools.copies.options import DEFAULT_CONFIG, Rules
+from berth.tools.copies.signs_of_berth import schedulers_with_quotas, shows_disabled_preemption
 from berth.tools.simulate.table_jobs import is_from_table
 
 
@@ -98,7 +96,6 @@ def config_of_copy(rules: Rules, snapshot: Snapshot, file: str | None = None) ->
     (default,) = default_config(effective.row, effective.features.gates).profiles
     added = [replace(default, scheduler_name=name) for name in sorted(names - {it.scheduler_name for it in own})]
     note = f"{file} has no profile {DEFAULT_SCHEDULER_NAME}, so the pods of that scheduler get the default plugins."
-    note += quota_caveat(effective)
     if own and any(map(is_from_table, snapshot.objects)):
         note += f" This does not affect the jobs of a CSV file, which use the profile {own[0].scheduler_name}."
     notes = (note,) if added and file not in ("", DEFAULT_CONFIG) else assumed.notes[len(snapshot.notes) :]

@@ -26,7 +26,9 @@ _Path = tuple[str, ...]
 _ROOT: Final = ("", "")
 
 # Berth writes these fields of a line itself, apart from the uids. Uids must stay, because they break ties.
-_OWN_FIELDS: Final = word_set("berth minor gates kinds in assumed rejectedBy stuck leaving undeletable")
+_OWN_FIELDS: Final = word_set(
+    "berth minor gates kinds assumedScheduler in assumed rejectedBy stuck leaving undeletable"
+)
 _LABEL_MAPS: Final = word_set("labels annotations matchLabels nodeSelector selector")
 _TERM_FIELDS: Final = word_set("""
     key topologyKey matchLabelKeys mismatchLabelKeys tierName highestTierName resourceName extendedResourceName

@@ -26,6 +26,7 @@ from berth.core.scheduling.recording.lines import (
     UsageLine,
     kind_of_assumption,
 )
+from berth.simulated.worlds.snapshot import AssumedScheduler
 
 __all__ = [
     "ALLOCATION",
@@ -64,6 +65,7 @@ class Header(LineFields, frozen=True, kw_only=True):
         kinds: the watched kinds besides pods and nodes.
         gap: the number of lines that the recording has dropped before this file.
         server: the API server's version. Only set if Berth used *minor* as a fallback for that version.
+        assumed_scheduler: set if `berth dump` knew no configuration, so that *config* is a guess. See `Snapshot`.
     """
 
     v: int
@@ -77,6 +79,7 @@ class Header(LineFields, frozen=True, kw_only=True):
     kinds: tuple[str, ...] = ()
     gap: int = 0
     server: str = ""
+    assumed_scheduler: AssumedScheduler = ""
 
 
 class ManifestLine(LineFields, frozen=True):

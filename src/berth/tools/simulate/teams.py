@@ -54,7 +54,7 @@ class Teams:
 
     def submitter_of(self, pod: Pod) -> Submitter:
         workload = Owners(self._world).workload(pod)
-        if queue := self._quotas.queue_of(pod):
+        if queue := self._quotas.charged_queue_of(pod):
             self.queues[workload] = queue.name
             return Submitter(queue.name)
         return Submitter(pod.metadata.annotations.get(QUEUE_ANNOTATION) or pod.metadata.namespace, workload)

@@ -38,4 +38,5 @@ def scheduler_facts(header: Header, origin: str) -> Snapshot:
     version = f"{header.minor}.{header.patch}"
     config = migrated_config(header)
     notes = migration_notes(header)
-    return Snapshot((), header.t, version, config, header.gates, header.seed, origin, server=header.server, notes=notes)
+    facts = Snapshot((), header.t, version, config, header.gates, header.seed, origin, notes)
+    return replace(facts, server=header.server, assumed_scheduler=header.assumed_scheduler)

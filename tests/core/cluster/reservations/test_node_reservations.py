@@ -1,9 +1,9 @@
 """An attempt may lift a reservation, entirely or for pods within their guarantee, until it ends."""
 
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.node_reservations import NodeReservation, NodeReservations
 from berth.core.cluster.reservations.nominations import Nominations
-from berth.core.cluster.reservations.preemptions import Preemptions
 from berth.core.cluster.reservations.virtual_pods import ReservationKind, virtual_pod_for
 from berth.testing.builders import a_pod
 
@@ -12,7 +12,7 @@ KIND = ReservationKind.STARVED_BORROWER
 
 def one_reservation():
     nominations = Nominations()
-    reservations = NodeReservations(nominations, Preemptions())
+    reservations = NodeReservations(nominations, Cluster().preemptions)
     reservation = NodeReservation(owner="default/web", owner_name="default/web", precedence=(), until_s=100)
     reservations.add(reservation, virtual_pod_for(PodInfo(a_pod()), "n1", KIND))
     return nominations, reservations, reservation

@@ -15,6 +15,7 @@ from berth.api.pod import Pod
 from berth.api.volcano import ADMITTED_ANNOTATION
 from berth.core.batch.quotas.queue_spec import Reader
 from berth.core.batch.quotas.tree import QueueTree, TenantQueue
+from berth.core.cluster.profile_owners import ProfileOwners
 from berth.core.cluster.stores.objects import Objects
 
 
@@ -63,10 +64,13 @@ class QueueLookup:
         reader: the adapter for the configured quota API. None while quotas are disabled.
     """
 
-    def __init__(self, objects: Objects, tree: QueueTree, owners_group_of: Callable[[Pod], str]) -> None:
+    def __init__(
+        self, objects: Objects, tree: QueueTree, owners_group_of: Callable[[Pod], str], profile_owners: ProfileOwners
+    ) -> None:
         self.reader: Reader | None = None
         self._objects = objects
         self._owners_group_of = owners_group_of
+        self._profile_owners = profile_owners
         self._tree = tree
         self._queues = tree.by_name
         self._cached: dict[str, tuple[Pod, TenantQueue | None]] = {}  # the results of `queue_of`, by UID
@@ -76,6 +80,9 @@ class QueueLookup:
 
     def leaf_of(self, pod: Pod) -> str:
         """Return the name of a pod's tenant queue, which need not exist, or an empty string if the pod has no queue."""
+        return "" if self.ignores_queues(pod) else self._charged_leaf_of(pod)
+
+    def _charged_leaf_of(self, pod: Pod) -> str:
         if self.reader is None:
             return ""
         if leaf := self._admitted.get(pod.uid):
@@ -86,6 +93,10 @@ class QueueLookup:
             return leaf if self._may_count_toward(leaf, pod) else default
         is_chosen = leaf and self.reader.needs_queue(leaf)  # naming `default` must not evade a limit
         return leaf if is_chosen or not default else default
+
+    def ignores_queues(self, pod: Pod) -> bool:
+        """Return True for a pending pod of kube-scheduler in a copy of a cluster. Only its bound pods count."""
+        return self._profile_owners.is_for_kube_scheduler(pod) and not pod.spec.node_name
 
     def keys_of(self, pod: Pod, leaf: str) -> tuple[Hashable, ...]:
         """Return the index keys of the objects that determine a pod's tenant queue: queues, its PodGroup and namespace.
@@ -209,6 +220,9 @@ class QueueLookup:
         if cached is None or cached[0] is not pod:
             cached = self._cached[uid] = pod, self.queue_named(self.leaf_of(pod), pod)
         return cached[1]
+
+    def charged_queue_of(self, pod: Pod) -> TenantQueue | None:
+        return self.queue_named(self._charged_leaf_of(pod), pod)
 
     def clear_cache(self) -> None:
         self._cached.clear()

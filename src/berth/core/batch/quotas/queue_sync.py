@@ -23,6 +23,7 @@ from berth.core.batch.quotas.usage_ledger import UsageLedger
 from berth.core.batch.quotas.usage_totals import Demand, add
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.change_feed import Change, Feed
+from berth.core.cluster.profile_owners import ProfileOwners
 from berth.core.cluster.stores.kinds import DEVICE_CLASS, RESOURCE_SLICE
 from berth.core.cluster.table.changelog import Mark
 
@@ -51,7 +52,9 @@ class QueueSync:
         self._cache = cache
         self.models = GpuModels(cache)
         self._tree = QueueTree(self.models.guarantee_of)
-        self._lookup = QueueLookup(cache.objects, self._tree, cache.groups.owners_group_of)
+        self._lookup = QueueLookup(
+            cache.objects, self._tree, cache.groups.owners_group_of, cache.attached(ProfileOwners)
+        )
         self._loads = QuotaRequests(cache.objects, cache.device_claims, cache.device_classes)
         self.history = UsageHistory(self._tree, total)
         self._ledger = UsageLedger(cache, self._tree, self._lookup, self._loads, self.history, self.models)

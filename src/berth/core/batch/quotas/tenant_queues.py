@@ -51,6 +51,10 @@ class TenantQueues(QueueSync):
     def queue_of(self, pod: Pod) -> TenantQueue | None:
         return self._lookup.queue_of(pod)
 
+    def charged_queue_of(self, pod: Pod) -> TenantQueue | None:
+        """Return the queue that counts a pod's usage once it runs. Unlike `queue_of`, this covers kube-scheduler's."""
+        return self._lookup.charged_queue_of(pod)
+
     def named_namespaces(self) -> set[str]:
         """Return the namespaces that some queue names."""
         if (reader := self.reader) is None:
@@ -64,10 +68,12 @@ class TenantQueues(QueueSync):
     def goes_by_priority(self, pod: Pod) -> bool:
         """Return True if plain priority preemption applies to a pod, instead of the quota rules.
 
-        That is the case if no queue exists, or if the pod is system-critical and has no queue. Pods in a queue never
-        qualify, because tenants can name any PriorityClass.
+        That is the case if no queue exists, if the pod is system-critical and has no queue, or if kube-scheduler places
+        it. Pods in a queue never qualify, because tenants can name any PriorityClass.
         """
-        return not self.is_on or (pod.priority >= SYSTEM_CRITICAL and self.queue_of(pod) is None)
+        if not self.is_on or self._lookup.ignores_queues(pod):
+            return True
+        return pod.priority >= SYSTEM_CRITICAL and self.queue_of(pod) is None
 
     def priority_of(self, pod: Pod) -> int:
         """Return the priority that a pod has inside its queue: that of its PodGroup's class, or else its own."""

@@ -14,6 +14,7 @@ from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.pod_deadlines import grace_period_s
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.profile_owners import ProfileOwners
 from berth.core.cluster.reservations.victim_policy import PriorityPolicy, Reclaim
 
 SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-cluster-critical
@@ -41,7 +42,8 @@ class Preemptions:
         retry_at_s: the earliest time at which the policy will allow more victims for a pod that found too few.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, owners: ProfileOwners) -> None:
+        self._owners = owners
         self.is_enabled = True
         self.max_reclaim_grace_s = 0
         self.capped: set[PodUid] = set()
@@ -69,9 +71,10 @@ class Preemptions:
     def is_enabled_for(self, pod: Pod) -> bool:
         """Return True if the configuration enables preemption, or if *pod* has a system-critical priority.
 
-        The pod's own `preemptionPolicy` is not checked, and may still forbid it.
+        The pod's own `preemptionPolicy` is not checked, and may still forbid it. In a copy of a cluster, the
+        configuration does not apply to kube-scheduler's pods.
         """
-        return self.is_enabled or pod.priority >= SYSTEM_CRITICAL
+        return self.is_enabled or pod.priority >= SYSTEM_CRITICAL or self._owners.is_for_kube_scheduler(pod)
 
     def capped_grace_s(self, victim: Pod, *, is_reclaimed: bool) -> int | None:
         """Return the grace period to request in the deletion of *victim*, or None if the victim keeps its own.

@@ -75,7 +75,7 @@ class PodTopologySpread:
 
         The members of a pod group are placed together, by a search that always keeps their constraints.
         """
-        if pod.pod.spec.scheduler_name in self._cluster.attached(ProfileOwners).of_kube_scheduler:
+        if self._cluster.attached(ProfileOwners).is_for_kube_scheduler(pod.pod):
             return math.inf
         is_eligible = self._constraints.has_hard(pod) and self._cluster.group_of(pod.pod) is None
         return wait_end_s(pod.pod) if is_eligible else math.inf

@@ -44,7 +44,7 @@ def place_root(search: GroupSearch, root: Group, leaves: Sequence[Leaf], rows: R
     rows = search.cluster.table.live_rows() if rows is None else rows
     tree = subtree_of(search.cluster.groups, root, {leaf.group.key: leaf for leaf in leaves})
     try:
-        segments = {each: checked_segments(search.finder.profile, each.whole) for each in tree.walk()}
+        segments = {each: checked_segments(search, each.whole) for each in tree.walk()}
     except TopologyError as fault:
         return _topology_rejection(search.finder.profile, tree, str(fault))
     run = _Run(search, segments, Counter())

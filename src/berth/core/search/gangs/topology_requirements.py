@@ -15,6 +15,7 @@ from berth.core.cluster.jobs.expected_growth import may_grow
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.group_specs import Form
 from berth.core.cluster.jobs.segments import Segment, limits_of, segments_of
+from berth.core.cluster.profile_owners import ProfileOwners
 from berth.core.cluster.topology.ranks import HOSTNAME, has_devices, spread_keys
 from berth.core.cluster.topology.tree import Level, NetworkTree
 from berth.core.framework.group_interface import Domains
@@ -31,8 +32,11 @@ def tree_of(profile: Profile) -> NetworkTree:
     return _NO_TREE if profile.topology_plugin is None else profile.topology_plugin.tree()
 
 
-def checked_segments(profile: Profile, leaf: Leaf) -> list[Segment]:
+def checked_segments(search: GroupSearch, leaf: Leaf) -> list[Segment]:
     """Return a group's segments (subgroups). Raises `TopologyError` if a required topology cannot be enforced."""
+    profile = search.finder.profile
+    if profile.scheduler_name in search.cluster.attached(ProfileOwners).of_kube_scheduler:
+        return []
     group = leaf.group
     segments = [] if group.form is Form.COMPOSITE else segments_of(group, leaf.members)
     of_segments = {limit: None for each in segments for limit in each.limits}

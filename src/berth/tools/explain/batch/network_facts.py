@@ -13,6 +13,7 @@ from berth.core.cluster.columns import ABSENT, Amounts
 from berth.core.cluster.ignored_topology_requests import ignored_topology_warnings
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.segments import Segment, limits_of, segments_of
+from berth.core.cluster.profile_owners import ProfileOwners
 from berth.core.cluster.topology.constraints import Limit, TopologyError
 from berth.core.cluster.topology.tree import Level, NetworkTree, narrowest_of, rows_of
 from berth.core.dry_runs import DryRunScheduler
@@ -70,7 +71,11 @@ def network_notes(dry_runs: DryRunScheduler, pods: Iterable[Pod]) -> list[str]:
     trees = [each.topology_plugin.tree() for each in dry_runs.profiles.values() if each.topology_plugin]
     unread: dict[str, str] = {}
     for pod in {each.metadata.controller_uid or each.uid: each for each in pods}.values():
-        if trees or dry_runs.cluster.group_of(pod):
+        if _is_for_kube_scheduler(dry_runs, pod):
+            for key in sorted(pod.metadata.annotations.keys() & READ_ANNOTATIONS):
+                note = f"The annotation {key} has no effect with kube-scheduler"
+                unread.setdefault(note, f"{pod.key}: {note}.")
+        elif trees or dry_runs.cluster.group_of(pod):
             keys = () if dry_runs.cluster.group_of(pod) else pod.metadata.annotations.keys() & READ_ANNOTATIONS
             alone = (f"The annotation {key} has no effect, because the pod is in no group" for key in sorted(keys))
             for note in (*ignored_topology_warnings(dry_runs.cluster, pod), *alone):
@@ -123,7 +128,7 @@ def advice_on_limits(dry_runs: DryRunScheduler, pod: Pod, group: Group) -> str:
     """
     plugin = dry_runs.profiles[pod.spec.scheduler_name].topology_plugin
     try:
-        limits, segments = _requirements(dry_runs, group)
+        limits, segments = ([], []) if _is_for_kube_scheduler(dry_runs, pod) else _requirements(dry_runs, group)
     except TopologyError:
         return "correct that field or annotation"
     if not (limits := [*limits, *(limit for each in segments for limit in each.limits)]):
@@ -156,6 +161,10 @@ def _requirements(dry_runs: DryRunScheduler, group: Group) -> tuple[list[Limit],
     members = *waiting, *group.scheduled_members()
     limits = [limit for each in dry_runs.cluster.groups.ancestry(group) for limit in limits_of(each, members)]
     return limits, [each for each in segments_of(group, waiting) if each.limits]
+
+
+def _is_for_kube_scheduler(dry_runs: DryRunScheduler, pod: Pod) -> bool:
+    return dry_runs.cluster.attached(ProfileOwners).is_for_kube_scheduler(pod)
 
 
 def _by_domain(level: Level, slots: Amounts) -> Amounts:

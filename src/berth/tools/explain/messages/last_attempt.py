@@ -24,7 +24,7 @@ OVER_QUOTA: Final = f"{OVER_LIMIT}|{OVER_ALL_GUARANTEES}|is reserved for other q
 _COUNTED: Final = re.compile(r"0/\d+ nodes are available: (.*?)(?:\. .*|\.)?", re.DOTALL)
 _NEXT_REASON: Final = re.compile(r", (?=\d+ )")
 _REJECTION: Final = re.compile(r"Pod \S+ (is rejected [^:]*).*")
-_OF_RECLAIM: Final = "so it cannot reclaim|is within its guarantee"
+_OF_RECLAIM: Final = "so it cannot reclaim|is within its guarantee|has no guarantee of"
 _NO_NODES: Final = "no nodes available to schedule pods"
 _FIT: Final = "NodeResourcesFit"
 _ON_TAINTS: Final = "tolerate the taint if such nodes are meant for it (a taint may also mean a broken node)"
