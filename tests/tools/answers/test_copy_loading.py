@@ -60,6 +60,25 @@ def test_the_source_says_which_scheduler_the_reports_suggest(run, message, reaso
     assert why(run, [a_node("n"), reported(a_pod("p", cpu="9"), message, reason)])["source"].endswith(assumed)
 
 
+FORBIDDEN = 'running Bind plugin "DefaultBinder": pods "p" is forbidden'
+
+
+@pytest.mark.parametrize(
+    ("reason", "message", "start"),
+    [
+        ("SchedulerError", FORBIDDEN, "A node was chosen, but the binding failed: "),
+        ("SchedulerError", "the extender did not answer", "Its last attempt ended with an error: "),
+        ("WaitingForPodGroup", "a member is missing", 'The scheduler "other" holds it back'),
+        ("Unschedulable", "too hot", 'The scheduler "other" has found no node'),
+    ],
+)
+def test_only_a_rejection_by_unknown_rules_means_that_no_node_was_found(run, reason, message, start):
+    found = why(run, [a_node("n"), reported(a_pod("p", schedulerName="other"), message, reason)])
+    assert found["cause"].startswith(start)
+    assert message in found["cause"]
+    assert ("--config" in found["remedy"]) == (reason != "SchedulerError")
+
+
 def spread_pods():
     constraint = {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}
     spread = {

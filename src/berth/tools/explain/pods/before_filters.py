@@ -20,8 +20,10 @@ from berth.tools.explain.formatting import (
 )
 from berth.tools.explain.messages.last_attempt import advice_on_plugin, last_message
 from berth.tools.explain.nodes.filter_rejections import Obstacle
+from berth.tools.explain.nodes.reported_rejections import failed_binding, has_scheduler_error
 from berth.tools.explain.nodes.terminating_pods import MOST_PODS_READ
 from berth.tools.explain.nodes.timed_waits import with_reported_deferral
+from berth.tools.explain.pods.unchecked_rules import of_scheduler_error
 
 _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone", "DynamicResources")
 GATES: Final = "SchedulingGates"
@@ -32,11 +34,7 @@ def without_profile(dry_runs: DryRunScheduler, pod: Pod) -> Obstacle:
     if pod.spec.scheduling_gates:
         return of_scheduling_gates(pod)
     if last_message(pod):
-        clause = f'the scheduler "{name}" has found no node for it, by rules that are not known here'
-        advice = "name that scheduler's configuration with --config"
-        more = f"it reports {quoted(last_message(pod))}"
-        obstacle = Obstacle(Because("other-scheduler", subject=name), clause, advice, more=(more,))
-        return with_reported_deferral(obstacle, last_message(pod), dry_runs.now_s)
+        return with_reported_deferral(_of_unknown_rules(dry_runs, pod), last_message(pod), dry_runs.now_s)
     policies = senders(dry_runs.cluster, pod)
     causes = tuple(policy.clause for policy in policies)
     known = reachable_profiles(dry_runs, pod) or dict.fromkeys(policy.profile for policy in policies)
@@ -50,6 +48,21 @@ def without_profile(dry_runs: DryRunScheduler, pod: Pod) -> Obstacle:
     clause = f'nobody schedules it: no scheduler here is called "{name}"'
     advice = f"start Berth with that profile, or {way_out}" if was_sent else f"{way_out}, or start that scheduler"
     return Obstacle(Because("no-scheduler", subject=name), clause, advice, more=causes)
+
+
+def _of_unknown_rules(dry_runs: DryRunScheduler, pod: Pod) -> Obstacle:
+    """Describe the last attempt of a scheduler without a profile. Only some outcomes mean that it found no node."""
+    name = pod.spec.scheduler_name
+    message = last_message(pod)
+    if failure := failed_binding(message):
+        return failure
+    if has_scheduler_error(pod):
+        return of_scheduler_error(dry_runs, pod)
+    reasons = {each.reason for each in pod.status.conditions if each.type == "PodScheduled"}
+    outcome = "has found no node for it" if reasons <= {"", "Unschedulable"} else "holds it back"
+    clause = f'the scheduler "{name}" {outcome}, by rules that are not known here'
+    advice = "name that scheduler's configuration with --config"
+    return Obstacle(Because("other-scheduler", subject=name), clause, advice, more=(f"it reports {quoted(message)}",))
 
 
 def _may_run(cluster: ClusterView, scheduler_name: str) -> bool:

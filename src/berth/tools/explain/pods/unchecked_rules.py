@@ -28,6 +28,7 @@ from berth.tools.explain.nodes.reported_rejections import (
 from berth.tools.explain.nodes.timed_waits import with_reported_deferral
 from berth.tools.explain.pods.states import waits
 
+_ERROR: Final = "its last attempt ended with an error"
 _UNCHECKED_ADVICE: Final = "show this to a cluster admin, or add --config and --plugin-dir to get tested remedies"
 
 
@@ -54,7 +55,7 @@ def of_unchecked_rule(dry_runs: DryRunScheduler, pod: Pod, attempt: DryRunResult
     if advice := last_attempt.advice_on(message, skipped=plugins):
         start = "its last attempt failed for a reason that is not checked here"
     elif has_scheduler_error(pod):
-        start = "its last attempt ended with an error"
+        start = _ERROR
         advice = ON_ERRORS
     else:
         start = "a custom plugin or extender of its scheduler rejects it"
@@ -63,6 +64,10 @@ def of_unchecked_rule(dry_runs: DryRunScheduler, pod: Pod, attempt: DryRunResult
     found = with_reported_deferral(found, message, dry_runs.now_s)
     fits = f"it fits on {counted(attempt.fits, 'node')}" if attempt.fits else "it fits on no node either"
     return replace(found, more=(f"by the built-in rules alone, {fits}",))
+
+
+def of_scheduler_error(dry_runs: DryRunScheduler, pod: Pod) -> Obstacle:
+    return of_last_attempt(dry_runs, pod, _ERROR, advice_on_plugin(last_message(pod), ON_ERRORS))
 
 
 def has_reason_of_skipped_plugin(dry_runs: DryRunScheduler, pod: Pod) -> bool:
