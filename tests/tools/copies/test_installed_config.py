@@ -135,6 +135,12 @@ def test_no_code_that_the_objects_name_is_imported(read, is_live, name, tmp_path
     assert "trap" not in sys.modules
 
 
+def test_nulls_may_stand_beside_a_missing_plugin(read):
+    plugins = {"score": None, **enabling("Own")["plugins"]}
+    assert profiles_of(read(release(profile={"plugins": plugins}))) == ["berth"]
+    assert "is not used" in read(release(profiles=[None, {"plugins": plugins, "pluginConfig": [None]}])).notes[0]
+
+
 def test_the_user_can_supply_a_plugin(read, tmp_path):
     code = "from berth.v1 import Plugin\nclass Own(Plugin):\n    def pre_filter(self, pod): ...\n"
     (tmp_path / "own.py").write_text(code)

@@ -18,15 +18,15 @@ def configs_without(config: JsonObject, names: Collection[str]) -> Iterator[Json
     A configuration does not say which extension points a plugin implements. So the second variant assumes that one of
     the plugins has sorted the queue or bound the pods, and restores the default plugins for both.
     """
-    profiles = [_without(profile, names) for profile in items(config, "profiles")]
+    profiles = [_without(profile or {}, names) for profile in items(config, "profiles")]
     yield {**config, "profiles": profiles}
     yield {**config, "profiles": [{**each, "plugins": each["plugins"] | _REQUIRED_DEFAULTS} for each in profiles]}
 
 
 def _without(profile: JsonObject, names: Collection[str]) -> JsonObject:
     def others(parent: JsonObject, key: str) -> list[JsonObject]:
-        return [entry for entry in items(parent, key) if entry.get("name") not in names]
+        return [entry for entry in items(parent, key) if (entry or {}).get("name") not in names]
 
-    points = section(profile, "plugins")
+    points = {point: lists or {} for point, lists in section(profile, "plugins").items()}  # a file may have nulls
     plugins = {point: {**lists, "enabled": others(lists, "enabled")} for point, lists in points.items()}
     return {**profile, "plugins": plugins, "pluginConfig": others(profile, "pluginConfig")}
