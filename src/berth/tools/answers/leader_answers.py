@@ -36,6 +36,8 @@ from berth.tools.explain.document import (
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.component_messages import ComponentMessages
 from berth.tools.explain.messages.restart_loops import may_be_restarting
+from berth.tools.explain.placement.rule_checks import INEFFECTIVE_RULE
+from berth.tools.explain.placement.unsuitable_node import with_unsuitable_node
 from berth.tools.explain.refusals import with_scale_up_refusal
 from berth.tools.explain.released_phrases import explains_missing_leader
 from berth.tools.explain.workloads.restarting_jobs import RestartingJobs
@@ -73,7 +75,9 @@ def _from_leader(
             reported.state == "bound" and pod and pod.status.phase == "Pending"
         )
         needs_status = is_starting or (pod and may_be_restarting(pod, time.time()))
-        return _with_quotes(options, named, reported) if needs_status else reported
+        found = _with_quotes(options, named, reported) if needs_status else reported
+        is_misplaced = found.misplacement or found.because.kind == INEFFECTIVE_RULE
+        return _with_tested_edits(options, named, found, on_copy) if is_misplaced else found
     try:
         snapshot = read_sources(options, lazy_running_pods=True, asked=Id(*named), with_metrics=True)
         copied = None if snapshot.config is None else on_copy(snapshot)
@@ -82,6 +86,20 @@ def _from_leader(
     if copied is None:
         return _with_own_remedies(options, named, reported, f"a simulation would have to use {snapshot.origin}")
     return _combined(options, named, reported, copied)
+
+
+def _with_tested_edits(
+    options: CopyOptions, named: Named, reported: Diagnosis, on_copy: Callable[[Snapshot], Diagnosis]
+) -> Diagnosis:
+    """Replace the leader's answer about a misplaced pod with that of a copy, which can test edits of the workload."""
+    try:
+        snapshot = read_sources(options, lazy_running_pods=True, asked=Id(*named))
+        copied = None if snapshot.config is None else on_copy(snapshot)
+    except (InputError, KubeError) as error:
+        return with_limits(reported, f"No change was tested: {str(error).partition(': ')[0]}.", are_routine=True)
+    if copied is None or copied.finding is None:
+        return reported
+    return replace(copied, source=f"{reported.source}; remedies were tried on a copy from the API server")
 
 
 def with_leaders_causes(options: CopyOptions, found: Overview) -> Overview:
@@ -201,4 +219,5 @@ def _with_quotes(options: CopyOptions, named: Named, reported: Diagnosis) -> Dia
             )
     messages = ComponentMessages(snapshot, get, all_of)
     found = with_scale_up_refusal(messages.added_to(reported, pod), messages.events.autoscaler(pod))
+    found = with_unsuitable_node(found, pod, get)
     return RestartingJobs(bound_pods, get, snapshot.now_s).added_to(found, pod)

@@ -27,6 +27,9 @@ from berth.tools.explain.formatting import SEES_ALL
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.component_messages import ComponentMessages
 from berth.tools.explain.messages.kueue_rejections import has_kueue_gate
+from berth.tools.explain.placement.bound_pod import BoundPod
+from berth.tools.explain.placement.rule_checks import with_ineffective_rule
+from berth.tools.explain.placement.unsuitable_node import with_unsuitable_node
 from berth.tools.explain.pods.by_status import diagnose_by_status, with_reported_cause
 from berth.tools.explain.recommendation import is_settled, only_waits
 from berth.tools.explain.refusals import with_preemption_refusal, with_scale_up_refusal
@@ -37,6 +40,7 @@ from berth.tools.remedies.disruption_prices import DEFAULT_PRICES
 from berth.tools.remedies.mistakes.check_types import Case
 from berth.tools.remedies.mistakes.own_spec import with_mistake_in_spec
 from berth.tools.remedies.mistakes.run_checks import with_main_mistake
+from berth.tools.remedies.placement_edits import with_tested_edits, workload_of_bound_pod
 from berth.tools.remedies.queue_position import keeps_devices, restores_resources, with_reservation_warning
 from berth.tools.remedies.ranking import with_safe_fix_first
 from berth.tools.remedies.search import SearchOptions, find_remedies
@@ -80,7 +84,8 @@ class Procedure:
         found = self._with_mistake(found, pod)  # 4. Is a mistake behind the cause, such as a broken device plugin?
         found = with_preemption_refusal(found, pod, self._world.scheduler.dry_runs(), SEES_ALL)  # 5. Why no eviction?
         found = with_scale_up_refusal(found, self.messages.events.autoscaler(pod))  # 6. Why does no node come?
-        return self.restarts.added_to(found, pod)  # 7. Does the pod keep restarting, or wait for a job that does?
+        found = self._with_misplacement(found, pod)  # 7. Is a bound pod on a node that is wrong for it?
+        return self.restarts.added_to(found, pod)  # 8. Does the pod keep restarting, or wait for a job that does?
 
     def advise(self, found: Diagnosis, search: SearchOptions) -> Diagnosis:
         """Run the steps that collect advice. `explanation_of` then recommends one piece, and writes the answer."""
@@ -88,10 +93,11 @@ class Procedure:
         if pod is None:
             return found
         if self.may_have_remedy(found):
-            found = self._with_usual_fix(found, pod, search)  # 8. Which fix is usual, but cannot be simulated?
-            found = self._with_use(found, pod)  # 9. How much of the scarce resource do the pods really use?
-            found = self._with_remedies(found, pod, search)  # 10. Which changes work in a simulation?
-        return self._stated.with_reservation_warning(found, pod)  # 11. May the pod still wait after the change?
+            found = self._with_usual_fix(found, pod, search)  # 9. Which fix is usual, but cannot be simulated?
+            found = self._with_use(found, pod)  # 10. How much of the scarce resource do the pods really use?
+            found = self._with_remedies(found, pod, search)  # 11. Which changes work in a simulation?
+        found = self._with_placement_edits(found, pod, search)  # 12. Which edit moves a bound pod to a better node?
+        return self._stated.with_reservation_warning(found, pod)  # 13. May the pod still wait after the change?
 
     def quote(self, pod: Pod) -> Diagnosis:
         """Replace `diagnose` if no time is left for a dry run."""
@@ -135,6 +141,20 @@ class Procedure:
         if not self.has_nodes:
             found = with_mistake_in_spec(Case(self._world, pod), found)
         return with_main_mistake(self._world, pod, found)
+
+    def _with_misplacement(self, found: Diagnosis, pod: Pod) -> Diagnosis:
+        if not pod.spec.node_name:
+            return found
+        world = self._world
+        bound = BoundPod(world.cluster, pod, SEES_ALL, found, partial(workload_of_bound_pod, world, pod))
+        return with_ineffective_rule(with_unsuitable_node(found, pod, world.get, bound), bound)
+
+    def _with_placement_edits(self, found: Diagnosis, pod: Pod, search: SearchOptions) -> Diagnosis:
+        has_rules = pod.spec.scheduler_name in self._world.scheduler.dry_runs().profiles
+        if not (self.has_nodes and has_rules and search.time_s > 0):
+            return found
+        end_s = time.monotonic() + search.time_s
+        return with_tested_edits(self._world, pod, found, search.prices, lambda: time.monotonic() > end_s)
 
     def _with_usual_fix(self, found: Diagnosis, pod: Pod, search: SearchOptions) -> Diagnosis:
         if is_settled(found) or found.root_cause or found.because.kind == "preemption":

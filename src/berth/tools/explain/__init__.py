@@ -14,7 +14,7 @@ Read the modules in this order:
 3. `nodes` finds the nodes that come closest to fitting the pod, and describes each rejection as an `Obstacle`: a cause
    with advice. It builds on `facts`.
 4. `batch` finds the causes of gangs and quotas, and `cause_order` ranks all causes.
-5. `messages` adds what kubelets, provisioners, autoscalers and Kueue report.
+5. `messages` adds what kubelets, provisioners, autoscalers and Kueue report, and `placement` checks bound pods.
 6. `recommendation` chooses the advice, and `cause_sentences` writes the `Explanation`.
 7. `overview` covers many pods, and `workloads` those that do not exist.
 

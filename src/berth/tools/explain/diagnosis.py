@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from berth.tools.explain.document import Because, Explanation, Finding, PodFacts
 from berth.tools.explain.kinds import RemedyKind, State
+from berth.tools.explain.misplacement import Misplacement
 from berth.tools.explain.remedy import Remedy, SearchSummary
 
 
@@ -38,6 +39,7 @@ class Diagnosis(PodFacts, frozen=True):
     predicate: str = ""
     root_cause: RootCause | None = None
     refusal: str = ""
+    misplacement: Misplacement | None = None
 
 
 def facts_of(found: PodFacts) -> dict[str, Any]:

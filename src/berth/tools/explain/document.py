@@ -52,6 +52,8 @@ class Because(Part, frozen=True):
     - quota-limit, quota-access: the tenant queue is at its limit, or does not accept the pod.
     - not-tried, last-attempt, not-asked: no dry run has found the cause, for example because it would take too long.
     - not-started: the pod has a node, but cannot start there.
+    - unsuitable-node: the pod has a node, but keeps failing because of that node's platform or software.
+    - ineffective-rule: the pod has a node that a rule of its spec was meant to avoid. *subject* is the rule's field.
     - evicted: a scheduler has preempted the pod.
     - dead-node: the pod cannot terminate, because its node is unreachable.
     - suspended, scaled-down, not-created, no-controller: a workload lacks pods.

@@ -57,6 +57,8 @@ KnownCauseKind = Literal[
     "last-attempt",
     "not-asked",
     "not-started",
+    "unsuitable-node",
+    "ineffective-rule",
     "evicted",
     "dead-node",
     "suspended",

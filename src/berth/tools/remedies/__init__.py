@@ -19,7 +19,7 @@ scheduling pods that its change cannot concern. `closest_nodes` selects the reje
 `*_candidates` modules, `typos`, `node_edits`, `new_nodes` and `wider_topology` generate candidates. `remedy_builder`
 and `commands` format the result. `mistakes` detects common misconfigurations, and `moves` plans the relocation of
 running pods. `in_leader_search` is a reduced search that runs inside the scheduler. `file_verification` tests remedies
-for manifests that are not applied yet.
+for manifests that are not applied yet, and `placement_edits` those for bound pods.
 
 Every `Remedy` has been tested with the scheduler's own code, except for waiting for an autoscaler's node. A search
 rolls back all its changes to the simulated cluster.

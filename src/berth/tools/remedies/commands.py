@@ -81,7 +81,7 @@ def commands_for(
         elif old["kind"] == "Pod":
             lines.append(f"kubectl patch {_named(old)} --subresource resize {_patch(old, new)}")
         elif old["kind"] in ("PersistentVolume", "ElasticQuota", "Queue", "HyperNode") or _widens_group(old, new):
-            lines.append(f"kubectl patch {_named(old)} {_patch(old, new)}")
+            lines.append(patch_command(old, new))
         elif old["kind"] != "ResourceClaim" or not controller_of(old):
             immutable.append((old, new))
     of_pods = _PodCommands(members, changes, get, immutable)
@@ -103,6 +103,15 @@ def _widens_group(old: JsonObject, new: JsonObject) -> bool:
     """
     is_group = old["kind"] in ("PodGroup", "Workload")
     return is_group and (old["spec"] == new["spec"] or not old["apiVersion"].startswith("scheduling.k8s.io/"))
+
+
+def patch_command(old: JsonObject, new: JsonObject) -> str:
+    return f"kubectl patch {_named(old)} {_patch(old, new)}"
+
+
+def deletion_command(objects: Sequence[JsonObject]) -> str:
+    """Return a deletion that does not wait: a StatefulSet uses the same names again, and kubectl may wait for those."""
+    return f"kubectl delete {_named(*objects)} --ignore-not-found --wait=false"
 
 
 def wait_command(pods: Sequence[JsonObject]) -> str:
@@ -192,7 +201,7 @@ class _PodCommands:
         elif before and before["spec"].get(_CLAIM_TEMPLATES) != after["spec"].get(_CLAIM_TEMPLATES):
             self._replace_with_claims(old, (before, after))
         elif self._can_patch_pod(old, new, before, is_same_template):
-            self._lines += [f"kubectl patch {_named(old)} {_patch(old, new)}"] if old != new else []
+            self._lines += [patch_command(old, new)] if old != new else []
             self._lines += [] if is_same_template else _of_cron_job(before, after)
         elif owner is None and _owns_objects(old, owners):
             self._lines.append(_submission(old, as_written(new)))
@@ -237,7 +246,7 @@ class _PodCommands:
             self._to_recreate.append((before, without_job_uid(after)))
             self._lines += _of_cron_job(before, after)
             return
-        self._lines.append(f"kubectl patch {_named(before)} {_patch(before, after)}")
+        self._lines.append(patch_command(before, after))
         is_deployment = before["kind"] == "Deployment"
         self._deleted += _stuck_replica_set(pod, self._members, self._get) if is_deployment else [pod]
 
@@ -250,8 +259,8 @@ class _PodCommands:
         lines = [*self._lines, *(_restart_of_jobs(of_jobs) if of_jobs else ())]
         if claims:
             lines.append(f"kubectl delete {_named(*claims)}  # no volume is bound, so no data is lost")
-        if others:  # a StatefulSet uses the same names again, and kubectl may then wait for the new pods to go
-            lines.append(f"kubectl delete {_named(*others)} --ignore-not-found --wait=false")
+        if others:
+            lines.append(deletion_command(others))
         return [*([_replacement(self._to_recreate, REPLACE)] if self._to_recreate else []), *dict.fromkeys(lines)]
 
 

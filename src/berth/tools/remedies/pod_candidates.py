@@ -31,6 +31,7 @@ from berth.tools.explain.messages.kueue_rejections import has_kueue_gate
 from berth.tools.explain.nodes.daemon_causes import service_of
 from berth.tools.explain.nodes.spread_wait import soft_spread_name
 from berth.tools.explain.remedy import Remedy
+from berth.tools.explain.spelling import difference, is_typo
 from berth.tools.remedies.changes import (
     YOU,
     Candidate,
@@ -55,8 +56,6 @@ from berth.tools.remedies.edits import (
 )
 from berth.tools.remedies.node_roles import ARCHITECTURE, POOL_LABELS, is_meant_for_others, lasting_taints
 from berth.tools.remedies.typos import (
-    difference,
-    is_typo,
     node_label_typos,
     pod_affinity_typos,
     resource_typos,

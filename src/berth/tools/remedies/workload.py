@@ -40,7 +40,7 @@ class Workload:
         others = (each for each in self._waiting() if each.key not in self._keys)
         self.replicas = [self._stored(each) for each in others if not each.status.nominated_node_name]
         self.alike = [each for each in self.replicas if controller_of(each) == self._owner]
-        self.running = list(map(self._stored, self._running()))
+        self.running = list(map(self._stored, self.running_now()))
         self.lacking = max(self.count_lacking(), len(members))
         self._is_unapplied = False
 
@@ -67,7 +67,8 @@ class Workload:
         owners = self._controllers()
         return [pod for pod in self._world.waiting() if pod.key in self._keys or pod.metadata.controller_uid in owners]
 
-    def _running(self) -> list[Pod]:
+    def running_now(self) -> list[Pod]:
+        """Return the workload's pods that have a node at this moment."""
         owners = self._controllers()
         cluster = self._world.cluster
         if not owners:
@@ -87,7 +88,7 @@ class Workload:
         if not waiting:
             return 0
         if self.manifest and self.manifest["kind"] == "StatefulSet":
-            return max(waiting, int(self.manifest["spec"].get("replicas", 1)) - len(self._running()))
+            return max(waiting, int(self.manifest["spec"].get("replicas", 1)) - len(self.running_now()))
         return waiting
 
     @property

@@ -79,7 +79,9 @@ class Constraints:
         self._empty_counts_all = handle.behaviours.empty_spread_selector_counts_all
         self._defaults = {
             action: tuple(
-                _compiled(each, (), self._empty_counts_all) for each in defaults if each.when_unsatisfiable == action
+                compiled_constraint(each, (), self._empty_counts_all)
+                for each in defaults
+                if each.when_unsatisfiable == action
             )
             for action in (HARD, SOFT)
         }
@@ -123,14 +125,14 @@ class Constraints:
 
     def _own(self, constraint: TopologySpreadConstraint, pod: Pod) -> Constraint:
         if not constraint.match_label_keys or not self._merge_keys:
-            return _compiled(constraint, (), self._empty_counts_all)
+            return compiled_constraint(constraint, (), self._empty_counts_all)
         labels = pod.metadata.labels
         match_labels = tuple((key, labels[key]) for key in constraint.match_label_keys if key in labels)
-        return _compiled(constraint, match_labels, self._empty_counts_all)
+        return compiled_constraint(constraint, match_labels, self._empty_counts_all)
 
 
 @bounded_cache
-def _compiled(
+def compiled_constraint(
     constraint: TopologySpreadConstraint, match_labels: tuple[tuple[str, str], ...], empty_counts_all: bool
 ) -> Constraint:
     """Compile a constraint. *match_labels* are the pod's labels that ``matchLabelKeys`` names."""

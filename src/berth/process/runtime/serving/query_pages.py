@@ -35,6 +35,8 @@ from berth.tools.explain.diagnosis import Diagnosis, with_limits
 from berth.tools.explain.document import Because, Explanation, Finding
 from berth.tools.explain.explanation import diagnose
 from berth.tools.explain.formatting import SEES_ALL, Viewer
+from berth.tools.explain.placement.bound_pod import BoundPod
+from berth.tools.explain.placement.rule_checks import with_ineffective_rule
 from berth.tools.explain.pods.by_status import diagnose_untried
 from berth.tools.explain.refusals import with_preemption_refusal
 from berth.tools.records.capture import capture, header_of
@@ -189,6 +191,8 @@ def explanation_steps(
             before = _diagnose(dry_runs, pod, viewer)
             if CUT_SHORT in progress.kept:
                 return with_limits(before, _CUT_SHORT)
+            if placed:
+                return with_ineffective_rule(before, BoundPod(dry_runs.cluster, placed.info.pod, viewer, before))
             if (
                 not with_remedies
                 or before.state != "waiting"
