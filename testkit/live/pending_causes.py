@@ -128,7 +128,8 @@ CAUSES = {
         [*nodes(1), replaced(a_class("late-binding"), ("metadata", "annotations"), {_DEFAULT_CLASS: "true"})],
         a_pod_with("stuck", "data"),
         "claim",
-        'Its claim "data" does not exist.',
+        'Its claim "data" does not exist. '
+        "A claim normally comes with the chart of its workload, or from a StatefulSet.",
         "create the empty claim",
     ),
     "pod limit": PendingCause(

@@ -93,7 +93,7 @@ def test_a_daemon_set_that_is_stuck_by_its_surge_takes_the_old_pod_down(surge, k
 def test_a_lost_volume_is_given_up_only_if_its_node_is_gone_and_the_command_warns():
     objects = WORKLOAD_CASES["a local volume on a deleted node"].objects
     world = ended(*objects)
-    assert "is on gone (the cluster has no such node)" in explain(world.scheduler.dry_runs(), world.waiting()[0]).cause
+    assert "is on the node gone, which does not exist" in explain(world.scheduler.dry_runs(), world.waiting()[0]).cause
     assert remedies_in(world, depth=1)[0][0].commands[-2:] == (
         "kubectl delete persistentvolumeclaim/data-p-0 -n default  # the pod starts without the data of its volume",
         "kubectl delete pod/p-0 -n default --ignore-not-found --wait=false",

@@ -101,6 +101,8 @@ class SimulatedCluster:
         self._origin = replace(snapshot, objects=(), running=(), seed=snapshot.seed if seed is None else seed)
         # The manifests of new pods, without the defaults that the API server adds.
         self.written_pods = [obj for obj in snapshot.objects if obj["kind"] == "Pod" and not obj["metadata"].get("uid")]
+        self.source_kinds = {obj["kind"] for obj in snapshot.objects}
+        self.has_existing_pods = any(obj["kind"] == "Pod" and obj["metadata"].get("uid") for obj in snapshot.objects)
         self._server = server = SimulatedApiServer(effective.row.minor, snapshot.now_s)
         self._controllers = SimulatedControllers(
             server, snapshot.limits, jobs_end=timing.pods_end, groups_for_owners=effective.config.groups_for_owners

@@ -14,9 +14,15 @@ from berth.api.meta import Labels, PodKey
 from berth.api.pod import Pod
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.simulated.worlds.snapshot import InputError, PastDecision
+from berth.simulated.worlds.snapshot import InputError, PastDecision, title_of
 from berth.tools.answers.evicted_pods import past_evictions, past_victims, terminating_victims
-from berth.tools.answers.new_workloads import QuotaRejection, quota_excesses, rejected_workloads, remove_if_new
+from berth.tools.answers.new_workloads import (
+    QuotaRejection,
+    missing_classes,
+    quota_excesses,
+    rejected_workloads,
+    remove_if_new,
+)
 from berth.tools.answers.pod_arguments import known_owners, no_pods_error, one_pod, pod_keys_of, refusals_of, resolved
 from berth.tools.answers.pod_names import Named
 from berth.tools.answers.procedure import Procedure
@@ -141,12 +147,13 @@ class CopyAnswers:
         missing += (cause for each in rejected.values() for cause in each.causes)
         admitted = [each for each in names if each not in rejected]
         missing += quota_excesses(self.world, admitted, rejected_keys)
+        classless = missing_classes(self.world, admitted, self.procedure.objects)
         for workload in filter(None, (self.world.get(*each) for each in admitted if each.kind in WORKLOADS)):
-            cause = self._blocked_pods(workload) or (None if keys else no_pods(workload, self.world.all))
-            missing += filter(None, [cause])
+            cause = self._blocked_pods(workload) or classless.get(title_of(workload))
+            missing += filter(None, [cause or (None if keys else no_pods(workload, self.world.all))])
         for named in (each for each in names if each.kind == "Workload"):
             missing += filter(None, [refused_workload(self._kueue_workload(named), self._quotes.kueue)])
-        if not (keys or rejected) and (refusals_of(self.world, names) or not missing):
+        if not (keys or rejected or classless) and (refusals_of(self.world, names) or not missing):
             raise no_pods_error(self.world, names[0])
 
         def is_wanted(pod: Pod) -> bool:
@@ -192,7 +199,9 @@ class CopyAnswers:
         return self.about_many(pods, missing)
 
     def _blocked_pods(self, workload: JsonObject) -> MissingPods | None:
-        return blocked_pods(workload, self._quotes.events, self._quotes.kueue, lambda uid: self._active_pods[uid])
+        quotes = self._quotes
+        objects = self.procedure.objects
+        return blocked_pods(workload, quotes.events, quotes.kueue, lambda uid: self._active_pods[uid], objects)
 
     @cached_property
     def _active_pods(self) -> Counter[str | None]:

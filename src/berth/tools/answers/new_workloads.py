@@ -7,10 +7,12 @@ from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import Snapshot, title_of
-from berth.tools.answers.pod_arguments import pod_keys_of, resolved
+from berth.tools.answers.pod_arguments import pod_keys_of, refusals_of, resolved
 from berth.tools.answers.pod_names import Named
 from berth.tools.explain.document import TRIED_ALONE, MissingPods, Overview
-from berth.tools.explain.workloads.missing_pods import exceeding_quota, rejected_by_quota
+from berth.tools.explain.references.known_objects import KnownObjects
+from berth.tools.explain.references.missing_names import missing_class
+from berth.tools.explain.workloads.missing_pods import exceeding_quota, rejected_by_admission, rejected_by_quota
 from berth.tools.explain.workloads.owner_state import WORKLOADS
 from berth.tools.simulate.final_quota_check import is_checked, rejecting_quotas
 from berth.tools.sources.skipped_note import without_in_skipped_note
@@ -58,6 +60,16 @@ def quota_excesses(world: SimulatedCluster, names: Sequence[Named], rejected_key
             alike = (each for each in new if rejection in rejections[each])
             others = [_title(each) for each in alike if own.isdisjoint(pod.uid for pod in new[each])]
             yield exceeding_quota(_title(named), *rejection, others)
+
+
+def missing_classes(world: SimulatedCluster, names: Sequence[Named], objects: KnownObjects) -> dict[str, MissingPods]:
+    """Explain, by title, each named workload whose new pods name a missing PriorityClass or RuntimeClass."""
+    causes = {}
+    for named in names if world.not_created else ():
+        findings = (missing_class(each, objects, is_simulated=True) for each in refusals_of(world, [named]))
+        if finding := next(filter(None, findings), None):
+            causes[_title(named)] = rejected_by_admission(_title(named), finding)
+    return causes
 
 
 def remove_if_new(world: SimulatedCluster, named: Named, new_keys: set[str]) -> None:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.core.cluster.table.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.answers.copied_objects import CopiedObjects
 from berth.tools.explain.batch.leader_causes import LeaderCauses
 from berth.tools.explain.cause_kinds import may_pass
 from berth.tools.explain.diagnosis import Diagnosis, with_evidence, with_limits, with_remedies
@@ -32,6 +33,7 @@ from berth.tools.explain.placement.rule_checks import with_ineffective_rule
 from berth.tools.explain.placement.unsuitable_node import with_unsuitable_node
 from berth.tools.explain.pods.by_status import diagnose_by_status, with_reported_cause
 from berth.tools.explain.recommendation import is_settled, only_waits
+from berth.tools.explain.references.missing_names import with_missing_name
 from berth.tools.explain.refusals import with_preemption_refusal, with_scale_up_refusal
 from berth.tools.explain.remedy import Remedy, SearchSummary
 from berth.tools.explain.unverified_advice import full_nodes, pods_on, unverified_fix
@@ -68,6 +70,7 @@ class Procedure:
         self.has_nodes = "nodes" not in world.source.refused
         self.ranked_queues = world.scheduler.dry_runs().ranked_queues()
         self.just_bound = ""
+        self.objects = CopiedObjects(world)
         self._use = MeasuredUsage(world)
         events = self.messages.events
         self._stated_causes = lru_cache(1)(lambda scheduler: LeaderCauses(scheduler.dry_runs(), events=events))
@@ -78,7 +81,7 @@ class Procedure:
 
     def diagnose(self, pod: Pod) -> Diagnosis:
         """Run the steps that find the cause. An overview groups its pods by the result, before `advise` goes on."""
-        found = self._by_rules(pod)  # 1. What does a dry run say?
+        found = self._by_rules(pod)  # 1. Is a name missing that the pod refers to? If not, what does a dry run say?
         found = self.messages.added_to(found, pod)  # 2. What do kubelets, provisioners, autoscalers and Kueue report?
         found = with_reported_cause(found, pod, self._stated)  # 3. Does the real scheduler know of a reservation?
         found = self._with_mistake(found, pod)  # 4. Is a mistake behind the cause, such as a broken device plugin?
@@ -125,12 +128,15 @@ class Procedure:
             now_s=self.now_s,
             is_just_bound=pod.key == self.just_bound,
             turns=self.ranked_queues,
+            objects=self.objects,
         )
         is_group_hidden = found.group and found.group.text == MISSING and not self._knows_group(pod)
         return self._by_status(pod) if is_group_hidden else found
 
     def _by_status(self, pod: Pod) -> Diagnosis:
-        return diagnose_by_status(self._world.scheduler.dry_runs(), pod, self.now_s, self._stated)
+        dry_runs = self._world.scheduler.dry_runs()
+        found = diagnose_by_status(dry_runs, pod, self.now_s, self._stated)
+        return with_missing_name(found, dry_runs, pod, SEES_ALL, self.objects)
 
     def _knows_group(self, pod: Pod) -> bool:
         namespace = pod.metadata.namespace

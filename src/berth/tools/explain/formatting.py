@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -12,6 +12,7 @@ from berth.api.requests import CPU, quantity_text
 from berth.api.selectors import Requirement, Selector
 from berth.api.short_lists import short_list
 from berth.core.cluster.jobs.group import Group
+from berth.core.cluster.stores.objects import Kind
 
 ITS_GANG: Final = "its gang"
 OTHER_TEAM: Final = "another team's pod"
@@ -85,6 +86,11 @@ def listed(words: Iterable[str], joint: str = "and") -> str:
     if len(words) > _MOST_LISTED + 1:
         return short_list(words, _MOST_LISTED, joint)
     return f"{', '.join(words[:-1])} {joint} {words[-1]}" if len(words) > 1 else "".join(words)
+
+
+def existing_text(names: Sequence[str]) -> str:
+    """List the objects of a kind, as in ``there are a and b``. Return "" if there are none."""
+    return f"there {'is only' if len(names) == 1 else 'are'} {listed(sorted(names))}" if names else ""
 
 
 def last_listed[T](items: Sequence[T]) -> T | None:
@@ -210,7 +216,8 @@ class Viewer(msgspec.Struct, frozen=True):
 
     Pods are named only in namespaces for which *sees_namespace* is true, and in that of the pod being explained.
     Without *sees_nodes*, the names, labels and taints of nodes are hidden. A DaemonSet that has no pod to show is
-    named only in namespaces for which *sees_daemon_sets* is true.
+    named only in namespaces for which *sees_daemon_sets* is true. Objects that the pod does not refer to are named
+    only if *sees_kind* is true for their kind and namespace; its default is *sees_nodes*.
 
     The other fields hide what a simulation has made up. A cause names only the volumes for which *sees_volume* is true,
     and calls nodes with the taint *outage_taint* out of service, without naming the taint.
@@ -221,6 +228,10 @@ class Viewer(msgspec.Struct, frozen=True):
     sees_volume: Callable[[str], bool] = lambda _: True
     outage_taint: str | None = None
     sees_daemon_sets: Callable[[str], bool] = lambda _: True
+    sees_kind: Callable[[Kind[Any], str], bool] | None = None
+
+    def may_list(self, kind: Kind[Any], namespace: str) -> bool:
+        return self.sees_kind(kind, namespace) if self.sees_kind else self.sees_nodes
 
     def pod(self, pod: Pod, own_namespace: str = "") -> str:
         namespace = pod.metadata.namespace

@@ -34,7 +34,8 @@ from berth.tools.explain.formatting import (
 from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.nodes.daemon_causes import service_of
 from berth.tools.explain.nodes.empty_nodes import VOLUME_LIMITS
-from berth.tools.explain.nodes.free_resources import FIT, absent_text, setup_advice
+from berth.tools.explain.nodes.free_resources import FIT, absent_text
+from berth.tools.explain.references.resource_providers import setup_advice
 
 _APART: Final = {"NodePorts", "InterPodAffinity"}  # these keep replicas off each other's nodes
 _DOWN: Final = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")

@@ -1,4 +1,4 @@
-"""Candidate remedies that shrink running pods, claim fewer DRA devices, or raise the pending pod's priority."""
+"""Candidate remedies that shrink running pods, or raise the pending pod's priority."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -7,13 +7,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, items, replaced, section
+from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY, quantity_text
 from berth.core.cluster.pods import PodInfo
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.preemption.eligibility import NEVER
-from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.facts.measured_usage import MeasuredUsage
 from berth.tools.explain.formatting import resource_text, workload_of
@@ -26,7 +25,8 @@ from berth.tools.remedies.changes import (
     lowered,
     units_in,
 )
-from berth.tools.remedies.closest_nodes import Rejection, nearest_rejections, waiting_members
+from berth.tools.remedies.closest_nodes import Rejection, nearest_rejections
+from berth.tools.remedies.device_candidates import device_candidates
 from berth.tools.remedies.edits import (
     amount_in,
     as_granted,
@@ -106,61 +106,12 @@ def _resize(like: Pod, pods: Sequence[JsonObject], resource: str, asked: int, si
     )
 
 
-def _devices(world: SimulatedCluster, rejection: Rejection) -> Iterator[Candidate]:
-    """Yield candidate remedies that lower a device count in the pod's unallocated ResourceClaims and templates."""
-    namespace = rejection.pod.pod.metadata.namespace
-    pods = waiting_members(rejection.dry_runs, rejection.pod.pod)
-    for entry in rejection.pod.pod.spec.resource_claims:
-        made = (
-            status for pod in pods if entry in pod.spec.resource_claims for status in pod.status.resource_claim_statuses
-        )
-        names = [
-            entry.resource_claim_name,
-            *(status.resource_claim_name for status in made if status.name == entry.name),
-        ]
-        claims = [claim for name in names if name and (claim := world.get("ResourceClaim", namespace, name))]
-        template = world.get("ResourceClaimTemplate", namespace, entry.resource_claim_template_name or "")
-        owners = {(controller_of(each) or {}).get("kind") for each in claims}
-        expected_owner = "Pod" if template else None
-        if owners != {expected_owner}:
-            continue
-        if any(section(claim, "status").get("allocation") for claim in claims):
-            continue
-        if template and any(each["spec"] != template["spec"]["spec"] for each in claims):
-            continue
-        for request in items(section(claims[0]["spec"], "devices"), "requests"):
-            if (count := section(request, "exactly").get("count", 1)) > 1:
-                at = partial(_fewer_devices, [template, *claims] if template else claims, request["name"], count)
-                yield Candidate("devices", f"{entry.name} {request['name']}", at, count - 1)
-
-
-def _fewer_devices(objects: Sequence[JsonObject], request: str, count: int, size: int) -> Change:
-    def edit(obj: JsonObject) -> JsonObject:
-        if "spec" in obj:
-            return {**obj, "spec": edit(obj["spec"])}
-        old = obj["devices"]["requests"]
-        new = [replaced(each, ("exactly", "count"), wanted) if each["name"] == request else each for each in old]
-        return replaced(obj, ("devices", "requests"), new)
-
-    kind = objects[0]["kind"]
-    name = objects[0]["metadata"]["name"]
-    wanted = count - size
-    return Change(
-        f"lower the device count from {count} to {wanted} in the {kind} {name}",
-        YOU,
-        costs_of_lower_request(count, wanted, of_devices=True),
-        {"object": f"{kind}/{name}", "request": request, "from": count, "to": wanted},
-        edits=tuple((each, edit) for each in objects),
-        fails=wanted + 1,
-    )
-
-
 def candidates_of_cluster(world: SimulatedCluster, use: MeasuredUsage, rejection: Rejection) -> Iterator[Candidate]:
     for plugin in rejection.plugins:
         if plugin == "NodeResourcesFit":
             yield from _resizes(world, use, rejection)
         elif plugin in ("CapacityScheduling", "DynamicResources"):
-            yield from _devices(world, rejection)
+            yield from device_candidates(world, rejection)
 
 
 def priority_candidates(world: SimulatedCluster, members: Sequence[Pod]) -> Iterator[Candidate]:

@@ -6,12 +6,12 @@ from typing import Final
 
 from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.quantity import value
-from berth.api.selectors import IN
 from berth.core.cluster.table.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.facts.claim_facts import NO_PROVISIONER
-from berth.tools.explain.formatting import counted, listed, names_one_node, plural
+from berth.tools.explain.formatting import counted, listed, plural
 from berth.tools.explain.kinds import RemedyKind
+from berth.tools.explain.references.pod_references import lost_hosts_of
 from berth.tools.explain.spelling import difference, is_typo
 from berth.tools.remedies.changes import OPERATOR, YOU, Candidate, Change, pod_candidate
 from berth.tools.remedies.closest_nodes import Rejection, waiting_members
@@ -42,7 +42,7 @@ def storage_candidates(world: SimulatedCluster, workload: Workload, rejection: R
         most = workload.lacking if _templates_of(workload, unserved) else 1
         yield Candidate("volume", "volume", partial(_new_volumes, world, unserved), most)
     existing = [each for each in claims.values() if each]
-    yield from _lost_volumes(world, rejection, list(filter(has_had_volume, existing)))
+    yield from _lost_volumes(world, list(filter(has_had_volume, existing)))
     for claim in (each for each in existing if not has_had_volume(each)):
         yield from _taken_volume(world, workload, claim)
 
@@ -218,12 +218,12 @@ def _taken_volume(world: SimulatedCluster, workload: Workload, claim: JsonObject
         yield Candidate("claim", f"volume of {meta['name']}", partial(_constant, change))
 
 
-def _lost_volumes(world: SimulatedCluster, rejection: Rejection, claims: Sequence[JsonObject]) -> Iterator[Candidate]:
+def _lost_volumes(world: SimulatedCluster, claims: Sequence[JsonObject]) -> Iterator[Candidate]:
     """Yield a candidate remedy that replaces PVCs with empty ones, if the node of their volumes has left the cluster.
 
     The PersistentVolumes are kept, with the reclaim policy Retain.
     """
-    hosts = {claim["metadata"]["name"]: _lost_host_of(world, rejection, claim) for claim in claims}
+    hosts = {claim["metadata"]["name"]: _lost_host_of(world, claim) for claim in claims}
     gone = {name: host for name, host in hosts.items() if host}
     if not gone:
         return
@@ -242,16 +242,9 @@ def _lost_volumes(world: SimulatedCluster, rejection: Rejection, claims: Sequenc
     yield Candidate("claim", "lost volume", partial(_constant, change))
 
 
-def _lost_host_of(world: SimulatedCluster, rejection: Rejection, claim: JsonObject) -> str:
-    """Return the name of the only node that can reach the PVC's volume, if that node has left the cluster. Else ""."""
-    volume = world.get("PersistentVolume", "", claim["spec"].get("volumeName", "")) or {}
-    terms = items(section(section(section(volume, "spec"), "nodeAffinity"), "required"), "nodeSelectorTerms")
-    rules = items(terms[0], "matchExpressions") if len(terms) == 1 else []
-    of_nodes = (rule for rule in rules if rule["operator"] == IN and names_one_node(rule["key"]))
-    hosts = [(rule["key"], host) for rule in of_nodes for host in items(rule, "values")]
-    if len(hosts) != 1 or world.get("Node", "", hosts[0][1]):
-        return ""
-    return "" if any(hosts[0] in node.metadata.labels.items() for node in rejection.all_nodes()) else str(hosts[0][1])
+def _lost_host_of(world: SimulatedCluster, claim: JsonObject) -> str:
+    volume = world.cluster.assumed_volumes.get(claim["spec"].get("volumeName", ""))
+    return listed(lost_hosts_of(world.cluster.table, volume), "or") if volume else ""
 
 
 def _unbound(claim: JsonObject) -> JsonObject:

@@ -9,9 +9,11 @@ from collections.abc import Generator
 import msgspec
 import pytest
 from multidict import CIMultiDict
+from testkit.builders import storage
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.running_process import running
-from testkit.fakes.reviews import FakeApi, pace
+from testkit.fakes.cluster_api import ClusterApi
+from testkit.fakes.reviews import ACCESS_REVIEWS, FakeApi, pace
 from testkit.fakes.virtual_time import in_virtual_time
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pending_causes import CAUSES, PendingCause
@@ -108,6 +110,30 @@ async def test_each_refusal_has_its_status() -> None:
         reviews.allows()
         assert await status(user=ANONYMOUS) == 403
         assert await asyncio.gather(*(status() for _ in range(MOST_QUESTIONS + 1))) == [404] * MOST_QUESTIONS + [429]
+
+
+@pytest.mark.parametrize("may_list_claims", [True, False])
+@in_virtual_time
+async def test_the_nearest_claim_is_named_only_to_those_who_may_list_claims(may_list_claims: bool) -> None:
+    def review(request: JsonObject) -> JsonObject:
+        asked = request["spec"]["resourceAttributes"]
+        is_of_claims = (asked["resource"], asked.get("namespace")) == ("persistentvolumeclaims", "default")
+        return {"status": {"allowed": may_list_claims if is_of_claims else asked["resource"] in ("pods", "nodes")}}
+
+    reviews = FakeApi()
+    reviews.answers[ACCESS_REVIEWS] = review
+    authorizer = Authorizer(reviews, pace(), always_allow=["*"], allowed_ttl_s=0, denied_ttl_s=0)
+    api = ClusterApi()
+    api.add(storage.a_pod_with(storage.claim("secret-dtaa"), name="stuck"))
+    async with running(api) as it:
+        await it.process.informers.sync()
+        storage.with_objects(it.process.scheduler.dry_runs().cluster, storage.a_claim("secret-data"))
+        path = "/explain/default/stuck"
+        request = Request(method="GET", path=path, query={}, headers=CIMultiDict(), tls=None, user=User("ann", ()))
+        response = await QueryPages(it.process, authorizer, "1.37").answer(request)
+
+    assert b"secret-dtaa" in response.body
+    assert (b"secret-data" in response.body) == may_list_claims
 
 
 @pytest.mark.slow

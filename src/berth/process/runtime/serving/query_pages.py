@@ -9,13 +9,14 @@ from collections.abc import Callable, Generator
 from functools import partial
 from importlib import import_module
 from itertools import islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from berth.api.pod import Pod
 from berth.core.cluster.jobs.group_kinds import DAEMON_SET
 from berth.core.cluster.stores.kinds import NODE, POD
+from berth.core.cluster.stores.objects import Kind
 from berth.core.config.versions import notes_on_version
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.must_wait import CUT_SHORT, Progress, Unfinished
@@ -92,10 +93,12 @@ class QueryPages:
         sees_all = await caller.may("list", POD)
         visible = {namespace: True}
         with_daemon_sets: dict[str, bool] = {}
+        listable: dict[tuple[Kind[Any], str], bool] = {}
         viewer = Viewer(
             lambda each: sees_all or visible.setdefault(each, False),
             await caller.may("list", NODE),
             sees_daemon_sets=lambda each: with_daemon_sets.setdefault(each, False),
+            sees_kind=lambda kind, scope: listable.setdefault((kind, scope), False),
         )
         find_pod = partial(self._process.informers.pods.store.get, (namespace, name))
         if with_remedies := "repairs" in request.query:
@@ -106,7 +109,9 @@ class QueryPages:
         allowed = {each: True for each in mentioned if await caller.may("list", POD, each)}
         of_daemon_sets = list(islice(with_daemon_sets, _MOST_NAMESPACES))
         readable = {each: True for each in of_daemon_sets if await caller.may("list", DAEMON_SET, each)}
-        if allowed or readable:
+        lists = {each: True for each in list(listable) if await caller.may("list", *each)}
+        if allowed or readable or lists:
+            listable.update(lists)
             visible.update(allowed)
             with_daemon_sets.update(readable)
             found = await self._budget.run(steps())

@@ -5,7 +5,6 @@ Objects of a kind that no enabled plugin reads are not reported as missing.
 
 import shlex
 from collections.abc import Iterator
-from difflib import get_close_matches
 from itertools import islice
 from typing import Final
 
@@ -21,14 +20,14 @@ from berth.api.storage import (
     StorageClass,
 )
 from berth.core.cluster.cluster_view import ClusterView
-from berth.core.cluster.stores.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS
+from berth.core.cluster.stores.kinds import PERSISTENT_VOLUME, STORAGE_CLASS
 from berth.core.cluster.table.volumes import claims_of
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.plugins.dynamic_resources.cel import is_unsupported
 from berth.core.plugins.dynamic_resources.claims import generated_names
 from berth.core.plugins.helpers.csi_migration import BY_NAME
 from berth.tools.explain.document import Fact
-from berth.tools.explain.formatting import Viewer, counted, listed
+from berth.tools.explain.formatting import Viewer, counted, existing_text, listed
 
 MISSING: Final = "does not exist"
 ON_NO_CLASS: Final = "provide a volume, or name a StorageClass"
@@ -46,12 +45,12 @@ def volume_claims(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Iterat
     """
     cluster = dry_runs.cluster
     namespace = pod.metadata.namespace
-    knows_volumes = _is_enabled(dry_runs, "VolumeBinding")
+    knows_volumes = is_enabled(dry_runs, "VolumeBinding")
     for name in dict.fromkeys(use.name for use in claims_of(pod, pod.spec.volumes)):
         claim = cluster.assumed_claims.get(name, namespace)
         if claim is None:
-            if knows_volumes or _is_enabled(dry_runs, "VolumeRestrictions"):
-                yield Fact(name, MISSING + _similar_claim(cluster, name, namespace, viewer)), "create the claim"
+            if knows_volumes or is_enabled(dry_runs, "VolumeRestrictions"):
+                yield Fact(name, MISSING), "create the claim"
         elif claim.metadata.deletion_timestamp is not None:
             text, advice = _being_deleted(cluster, claim, pod)
             yield Fact(name, text), advice
@@ -94,14 +93,8 @@ def users_of(cluster: ClusterView, pod: Pod, claim: str) -> Iterator[Pod]:
             yield other
 
 
-def _is_enabled(dry_runs: DryRunScheduler, plugin: str) -> bool:
+def is_enabled(dry_runs: DryRunScheduler, plugin: str) -> bool:
     return any(plugin in each.plugins for each in dry_runs.profiles.values())
-
-
-def _similar_claim(cluster: ClusterView, name: str, namespace: str, viewer: Viewer) -> str:
-    claims = islice(cluster.objects.list(PERSISTENT_VOLUME_CLAIM, namespace), _MOST_READ)
-    similar = get_close_matches(name, [each.metadata.name for each in claims], 1, 0.8) if viewer.sees_nodes else []
-    return f', but "{similar[0]}" does' if similar else ""
 
 
 def _state_of(cluster: ClusterView, claim: PersistentVolumeClaim, viewer: Viewer) -> tuple[str, str]:
@@ -130,7 +123,7 @@ def _why_unbound(
     unsuitable = unsuitable_volume(cluster, claim, viewer)
     if claim.spec.volume_name:
         return _of_named_volume(cluster, claim, unsuitable)
-    if storage_class or _has_static_volumes(cluster, claim.class_name):
+    if storage_class or has_static_volumes(cluster, claim.class_name):
         return f"is not bound to a volume{unsuitable and f': {unsuitable}'}", "provide a volume that matches the claim"
     return _without_storage_class(cluster, claim, unsuitable, viewer)
 
@@ -177,7 +170,7 @@ def _fields_to_match(volume: PersistentVolume, claim: PersistentVolumeClaim) -> 
     return fields
 
 
-def _has_static_volumes(cluster: ClusterView, class_name: str) -> bool:
+def has_static_volumes(cluster: ClusterView, class_name: str) -> bool:
     """Return True if a volume has this class. Statically provisioned volumes need no StorageClass object."""
     volumes = islice(cluster.objects.list(PERSISTENT_VOLUME), _MOST_READ)
     return bool(class_name) and any(each.class_name == class_name for each in volumes)
@@ -187,17 +180,11 @@ def _without_storage_class(
     cluster: ClusterView, claim: PersistentVolumeClaim, unsuitable: str, viewer: Viewer
 ) -> tuple[str, str]:
     """Return the description and advice for an unbound PVC that names a missing StorageClass, or none."""
-    classes = sorted(each.metadata.name for each in cluster.objects.list(STORAGE_CLASS)) if viewer.sees_nodes else []
-    existing = f"there {'is only' if len(classes) == 1 else 'are'} {listed(classes)}" if classes else ""
     if claim.class_name:
-        text = f'is not bound, and its StorageClass "{claim.class_name}" {MISSING}'
-        hint = existing or unsuitable
-        advice = "create the StorageClass, or replace the claim"
-    else:
-        text = "is not bound to a volume, and names no StorageClass"
-        hint = unsuitable or existing
-        advice = ON_NO_CLASS
-    return f"{text} ({hint})" if hint else text, advice
+        return f'is not bound, and its StorageClass "{claim.class_name}" {MISSING}', "create the StorageClass"
+    classes = cluster.objects.list(STORAGE_CLASS) if viewer.may_list(STORAGE_CLASS, "") else ()
+    hint = unsuitable or existing_text([each.metadata.name for each in classes])
+    return f"is not bound to a volume, and names no StorageClass{hint and f' ({hint})'}", ON_NO_CLASS
 
 
 def _provisions(storage_class: StorageClass) -> bool:
@@ -282,7 +269,7 @@ def device_claims(dry_runs: DryRunScheduler, pod: Pod) -> Iterator[tuple[Fact, s
     Nothing is yielded if no profile enables the plugin DynamicResources.
     """
     generated = generated_names(pod)
-    if not _is_enabled(dry_runs, "DynamicResources"):
+    if not is_enabled(dry_runs, "DynamicResources"):
         return
     for entry in pod.spec.resource_claims:
         name = entry.resource_claim_name or generated.get(entry.name)

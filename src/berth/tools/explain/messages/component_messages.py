@@ -139,7 +139,7 @@ class ComponentMessages:
                 return Finding(f"its {noun} {name} keeps failing", "read its log", command=command)
             if reason and reason not in STARTING:
                 pulls = [event for event in events if "Image" in reason and "pull " in event[1]]
-                unknown = Finding(_waiting_text(noun, name, state), NO_GUESS, command=describe)
+                unknown = Finding(_waiting_text(noun, name, state), NO_GUESS)
                 found = usual_fix(pulls or [(reason, waiting.get("message") or "")]) or unknown
                 return self._if_image_is_there(pod, name, found) if reason in _PULL_FAILS else found
             blocks_startup = noun == "init container" and "running" in state and name not in _sidecars(pod)
@@ -147,7 +147,7 @@ class ComponentMessages:
                 return Finding(f"its {noun} {name} has not finished", "read its log", command=logs, is_secondary=True)
         if warning:
             known = self._of_network_pod(pod, warning) or usual_fix(events)
-            return known or Finding(_event_text(warning), NO_GUESS, command=describe)
+            return known or Finding(_event_text(warning), NO_GUESS)
         if any(section(state, "waiting") for _, _, state in _containers(status)):
             return self._of_creation(pod, describe)
         return None

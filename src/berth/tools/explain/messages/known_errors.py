@@ -6,9 +6,9 @@ from typing import Final
 
 from berth.tools.explain.document import Finding
 from berth.tools.explain.formatting import shortened
-from berth.tools.explain.messages.last_attempt import ON_COLLISION
+from berth.tools.explain.messages.rare_rejections import ON_COLLISION
 
-NO_GUESS: Final = "read its events, because Berth knows no usual fix for this message"
+NO_GUESS: Final = "show this message to a cluster admin, because Berth knows no usual fix for it"
 
 _MOST_READ: Final = 2000  # characters of a message; tenants can write events
 _IMAGE: Final = re.compile(r'(?:(?:pull|pulling|unpack|Container) image "|manifest for |access denied for )([^" ,]+)')
@@ -139,13 +139,8 @@ _ROWS: Final = (
         "set them in each container and init container that the message names",
     ),
     (
-        r'(?P<name>(serviceaccount|RuntimeClass) "[^"]+") not found',
+        r'(?P<name>serviceaccount "[^"]+") not found',
         "the {name} does not exist",
-        "create it, or correct its name",
-    ),
-    (
-        r"no PriorityClass with name (?P<name>\S+)",
-        "the PriorityClass {name} does not exist",
         "create it, or correct its name",
     ),
     ("violates PodSecurity", "they break the namespace's Pod Security level", "set the fields that the message names"),

@@ -15,9 +15,9 @@ from berth.core.batch.reclaim.reclaim_messages import NOT_RECLAIMABLE
 from berth.core.cluster.reservations.wait_cause_messages import WaitKind, cause_in
 from berth.core.framework.preemption.eligibility import DISABLED
 from berth.core.framework.user_plugin_messages import deferral_in
-from berth.core.plugins.dynamic_resources.claims import COLLIDED
 from berth.core.scheduling.exports_for_tools import REJECTED_BY_PLUGIN, WAITING_FOR_OTHER_SCHEDULER, WAITING_FOR_WATCH
 from berth.tools.explain.formatting import counted, listed
+from berth.tools.explain.messages.rare_rejections import RARE_REJECTIONS
 
 OVER_QUOTA: Final = f"{OVER_LIMIT}|{OVER_ALL_GUARANTEES}|is reserved for other queues"  # a pattern
 
@@ -28,7 +28,6 @@ _OF_RECLAIM: Final = "so it cannot reclaim|is within its guarantee|has no guaran
 _NO_NODES: Final = "no nodes available to schedule pods"
 _FIT: Final = "NodeResourcesFit"
 _ON_TAINTS: Final = "tolerate the taint if such nodes are meant for it (a taint may also mean a broken node)"
-ON_COLLISION: Final = "delete neither the pod nor its claim, and follow BerthDeviceAllocatedTwice in the manual"
 _ON_UNSEEN_WAITS: Final = {
     WAITING_FOR_OTHER_SCHEDULER.name: (
         "wait; if that happens often, ask a cluster admin to give each scheduler its own nodes"
@@ -67,16 +66,16 @@ _OF_QUOTAS: Final = _Rule(
 _RULES: Final = (
     _Rule(_OF_QUOTAS.plugin, "is rejected because queue ", ON_QUEUE_ACCESS),
     _OF_QUOTAS,
-    _Rule("DynamicResources", COLLIDED, ON_COLLISION),
+    *(_Rule(row.plugin, row.pattern, row.advice) for row in RARE_REJECTIONS),
     _Rule("KubeletRefusals", "had refused such pods", ON_REFUSALS),
     _Rule(_FIT, r"Insufficient [\w.-]+/", _ON_DEVICES),
+    _Rule(_FIT, _NO_NODES, "ask a cluster admin why the cluster has no nodes"),
     _Rule(_FIT, "Too many pods", "have a node added"),
     _Rule(_FIT, "Insufficient ", "lower the request, or have a node added"),
     _Rule("VolumeBinding", "volume node affinity|PersistentVolume's node affinity", "have a node added at its volume"),
-    _Rule("VolumeBinding", "(?i)persistent ?volume|volume node affinity|free storage|PVC", "check its claims"),
+    _Rule("VolumeBinding", "(?i)persistent ?volume|PVC|storageclass", "check its claims"),
     _Rule("VolumeZone", "volume zone", "have a node added in the zone of its volume"),
     _Rule("NodeVolumeLimits", "max volume count", "have a node added"),
-    _Rule("VolumeRestrictions", "no available disk", "end the other pod that uses its disk"),
     _Rule("DynamicResources", "(?i)resourceclaim|allocate all claims|device class", "check its device claims"),
     _Rule("NodeResourceTopologyMatch", "cannot align (pod|container)", "request no more than a NUMA zone has free"),
     _Rule("NodePorts", "free ports", "use another host port, or ask a cluster admin which pod has this one"),
@@ -87,7 +86,6 @@ _RULES: Final = (
     _Rule("TaintToleration", r"taint.*node\.kubernetes\.io/(?!unschedulable)", "have the broken nodes repaired"),
     _Rule("TaintToleration", "had (untolerated )?taint", _ON_TAINTS),
     _Rule("NodeUnschedulable", "were unschedulable", "have a node uncordoned"),
-    _Rule("NodeDeclaredFeatures", "(required|declared) features", "have a node added that has these features"),
 )
 
 

@@ -7,7 +7,6 @@ only describes the plugins' results. A rejection that it does not recognize is q
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from difflib import get_close_matches
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -71,7 +70,9 @@ from berth.tools.explain.formatting import (
 )
 from berth.tools.explain.kinds import Culprit
 from berth.tools.explain.messages.last_attempt import advice_on_plugin
+from berth.tools.explain.messages.rare_rejections import rare_rejection
 from berth.tools.explain.nodes.empty_nodes import DEVICES, VOLUME_LIMITS, ExceededNodes
+from berth.tools.explain.spelling import nearest_name
 from berth.v1 import Pod as PodView
 
 _MOST_READ: Final = 32  # rules of a pod, nodes, or values of a label; there may be thousands
@@ -133,12 +134,10 @@ class _Place(NamedTuple):
         text: such as ``in zone a`` or ``on node-1``.
         last_node: the node with whose name *text* ends, if any.
         hidden_values: the zones or nodes that *text* only counts, because the user may not see nodes.
-        is_gone: the volume is on a node that has left the cluster.
     """
 
     text: str
     last_node: str = ""
-    is_gone: bool = False
     hidden_values: frozenset[str] = frozenset()
 
 
@@ -193,11 +192,15 @@ class Obstacles:
                 nodes, is_hopeless=status.code is not Code.UNSCHEDULABLE
             )
         clause = f"the plugin {status.plugin} rejects {nodes}: {status.message}"
-        advice = advice_on_plugin(status.message, f"provide a node that {status.plugin} accepts")
+        advice = f"provide a node that {status.plugin} accepts"
+        if rare := rare_rejection(status.message, status.plugin):
+            clause = rare.cause.format(nodes=nodes)
+            advice = rare.advice
+        advice = advice_on_plugin(status.message, advice)
         if daemon_sets := awaited_daemon_sets(self._verdicts, status.plugin, rows, self._viewer):
             clause = f"{nodes} {nodes.verb('keeps', 'keep')} room for {daemon_sets}"
             return Obstacle(Because("plugin", subject=status.plugin), clause, advice, f"room for {daemon_sets}")
-        return Obstacle(Because("plugin", subject=status.plugin), clause, advice, quote=status.message)
+        return Obstacle(Because("plugin", subject=status.plugin), clause, advice, quote="" if rare else status.message)
 
     def exceeds(self, plugin: str, rows: Rows) -> bool:
         """Return True if the *plugin* would reject all these nodes even if they ran only their DaemonSets."""
@@ -304,19 +307,14 @@ class Obstacles:
         if not self._viewer.sees_nodes or rule.operator != IN:
             return ""
         labels = [self._table.node(row).metadata.labels for row in self._verdicts.rows.tolist()]
-        keys = (
-            [rule.key]
-            if self._table.has_label(rule.key)
-            else list({key for each in labels[:_MOST_READ] for key in each})
-        )
-        for key in get_close_matches(rule.key, keys, 1, 0.8):
-            counts = Counter(each[key] for each in labels if key in each)
-            by_lower = {value.lower(): value for value, _ in counts.most_common()}
-            wanted = min(rule.values).lower()
-            near = [wanted] if wanted in by_lower else list(islice(by_lower, _MOST_READ))
-            value = by_lower[(get_close_matches(wanted, near, 1) or near)[0]]
-            return f"; {counted(counts[value], 'node')} {'has' if counts[value] == 1 else 'have'} {key}={value}"
-        return ""
+        keys = sorted({key for each in labels[:_MOST_READ] for key in each})
+        key = rule.key if self._table.has_label(rule.key) else nearest_name(rule.key, keys)
+        counts = Counter(each[key] for each in labels if key in each)
+        if not counts:
+            return ""
+        wanted = min(rule.values)
+        value = wanted if wanted in counts else nearest_name(wanted, counts) or counts.most_common(1)[0][0]
+        return f"; {counted(counts[value], 'node')} {'has' if counts[value] == 1 else 'have'} {key}={value}"
 
     def _accepted_by(self, plugin: str) -> tuple[str, str]:
         """Describe the nodes that a plugin accepts. Also return the node's name if the description is that name."""
@@ -331,17 +329,14 @@ class Obstacles:
         fields = (field for term in (selector.terms if selector else ()) for field in term.fields)
         names = sorted({field.value for field in fields if field.operator == IN})
         text = listed(names, "or")
-        exists = any(self._table.row_of(name) is not None for name in names)
         allowed = f"it may only run on {text}"
-        clause = f"its node affinity rules out {nodes}" if exists else f"{allowed}, which does not exist"
         return Obstacle(
             Because("pinned", subject=text),
-            clause,
+            f"its node affinity rules out {nodes}",
             "name another node",
             f"pinned to {text}",
             allowed,
             last_allowed=last_listed(names) or "",
-            omits_nodes=not exists,
         )
 
     def _port(self, rows: Rows, nodes: Share) -> Obstacle | None:
@@ -541,16 +536,9 @@ class Obstacles:
 
     def _place(self, key: str, *values: str) -> _Place:
         place = f"{'on' if names_one_node(key) else 'in'} {self._viewer.domains(key, values)}"
-        exists = len(self._matching(Requirement(key, IN, frozenset(values)), self._verdicts.rows))
         if not self._viewer.sees_nodes:
-            is_gone = names_one_node(key) and not exists
-            text = "on a node that does not exist" if is_gone else place
-            return _Place(text, is_gone=is_gone, hidden_values=frozenset(values))
-        if not names_one_node(key):
-            return _Place(place)
-        if not exists:
-            return _Place(f"{place} (the cluster has no such node)", is_gone=True)
-        return _Place(place, self._viewer.last_node(values))
+            return _Place(place, hidden_values=frozenset(values))
+        return _Place(place, self._viewer.last_node(values) if names_one_node(key) else "")
 
     def _no_volume(self, _rows: Rows, nodes: Share) -> Obstacle:
         unbound = [name for name, volume in self._volumes().items() if volume is None]
@@ -679,13 +667,6 @@ def _confined_by_volumes(places: dict[str, _Place], nodes: Share, viewer: Viewer
             which = "both" if len(places) == _PAIR else "all"
             where = text if len(texts) > 1 else f"{listed(places) if names_volumes else 'they'} are in different places"
             clause = f"{nodes.words.none_has} access to {which} of its volumes: {where}"
-    if any(each.is_gone for each in places.values()):
-        advice = (
-            "bring that node back if the data is on its disk; "
-            "if the name is wrong, create the PersistentVolume again with the name of an existing node"
-        )
-    if any(each.is_gone and each.hidden_values for each in places.values()):
-        advice = "ask a cluster admin to check the node affinity of the PersistentVolume"
     because = Because("volume", subject=listed(places))
     last_node = last_listed([each.last_node for each in places.values()]) or ""
     return Obstacle(because, clause, advice, text, text, last_allowed=last_node)

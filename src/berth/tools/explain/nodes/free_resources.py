@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from berth.api.pod import Container, Pod
 from berth.api.quantity import nano_value
-from berth.api.requests import CPU, HUGE_PAGES_PREFIX, is_extended, quantity_text
+from berth.api.requests import CPU, is_extended, quantity_text
 from berth.core.batch.waiting.empty_node_fit import node_fit
 from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.columns import Amounts, Rows
@@ -40,6 +40,7 @@ from berth.tools.explain.formatting import (
     resource_text,
 )
 from berth.tools.explain.nodes.filter_rejections import Obstacle
+from berth.tools.explain.references.resource_providers import setup_advice
 
 FIT: Final = "NodeResourcesFit"
 LIMIT_RANGER: Final = "kubernetes.io/limit-ranger"  # an annotation that says which defaults admission has set
@@ -55,16 +56,6 @@ def short_resources(status: Status) -> list[str]:
 
 def absent_text(resource: str) -> str:
     return f"no {resource_text(resource)} at all"
-
-
-def setup_advice(resource: str, words: NodeWords = WHOLE_CLUSTER) -> str:
-    """Return how to make existing nodes offer a *resource* that none of them has, or "" if that is not possible."""
-    if resource.startswith(HUGE_PAGES_PREFIX):
-        return f"reserve huge pages ({resource}) on a node, and restart its kubelet"
-    if is_extended(resource):
-        plugin = f"the device plugin that offers {resource}"
-        return f"install or repair {plugin}, or {words.add_node} if none has the hardware"
-    return ""
 
 
 def is_larger_than_all_nodes(table: NodeTable, pod: PodInfo) -> bool:

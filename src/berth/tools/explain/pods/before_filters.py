@@ -19,6 +19,7 @@ from berth.tools.explain.formatting import (
     quoted,
 )
 from berth.tools.explain.messages.last_attempt import advice_on_plugin, last_message
+from berth.tools.explain.messages.rare_rejections import NOT_OWNED, rare_rejection
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.nodes.reported_rejections import failed_binding, has_scheduler_error
 from berth.tools.explain.nodes.terminating_pods import MOST_PODS_READ
@@ -101,12 +102,16 @@ def of_whole_pod(dry_runs: DryRunScheduler, pod: Pod, status: Status, viewer: Vi
     claims = claim_facts.device_claims(dry_runs, pod)
     if "Volume" in status.plugin:
         claims = claim_facts.volume_claims(dry_runs, pod, viewer)
-    if status.plugin in _CLAIM_PLUGINS:
+    if status.plugin in _CLAIM_PLUGINS and NOT_OWNED not in status.message:
         for fact, advice in claims:
             if advice:
                 return Obstacle(Because("claim", subject=fact.name), f'its claim "{fact.name}" {fact.text}', advice)
     if not status.rejected:
         return of_attempt(dry_runs, status)
+    if rare := rare_rejection(status.message, status.plugin):
+        more = (f"the plugin {status.plugin} reports {quoted(status.message)}",)
+        clause = rare.cause.format(nodes="all nodes")
+        return Obstacle(Because("plugin", subject=status.plugin), clause, rare.advice, more=more)
     clause = f"the plugin {status.plugin or 'of PreFilter'} holds it back, whatever the node: {status.message}"
     return Obstacle(
         Because("plugin", subject=status.plugin),
@@ -132,5 +137,7 @@ def claims_of_pod(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> tuple[
 def of_attempt(dry_runs: DryRunScheduler, status: Status) -> Obstacle:
     if not len(dry_runs.cluster.table):
         return Obstacle(Because("no-nodes"), "the cluster has no nodes", "add a node")
-    advice = claim_facts.advice_on_selector(status.message) or "correct the object or plugin that it names"
+    rare = rare_rejection(status.message, status.plugin)
+    usual = rare.advice if rare else "correct the object or plugin that it names"
+    advice = claim_facts.advice_on_selector(status.message) or usual
     return Obstacle(Because("error"), f"its attempt fails: {status.message}", advice, quote=status.message)

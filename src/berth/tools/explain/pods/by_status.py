@@ -52,6 +52,8 @@ from berth.tools.explain.pods.victims import of_refused_deletion, of_reported_vi
 # The dry run lacks objects or plugins.
 _NOT_EVALUATED: Final[tuple[CauseKind, ...]] = ("last-attempt", "other-scheduler")
 _NOT_TRIED: Final = "The leader judges no nodes for a pod of this size. A copy of the cluster does: use --no-leader."
+# DynamicResources holds such a pod back in PreEnqueue, which leaves no message.
+_ON_SILENT_CLAIMS: Final = "check that its ResourceClaims or their templates exist, and that this scheduler runs"
 _REJECTED_EARLIER: Final = "But its scheduler has rejected it, and only the running one knows whether that still holds."
 
 
@@ -98,7 +100,8 @@ def diagnose_by_status(dry_runs: DryRunScheduler, pod: Pod, now_s: float, stated
         text = f"went to {node}. {NOT_STARTED_YET}" if pod.status.phase == "Pending" else f"went to {node}."
         return replace(about(pod, "bound", text), node=node)
     clause = f'the scheduler "{name}" has reported no attempt'
-    obstacle = Obstacle(Because("not-tried", subject=name), clause, "check that this scheduler runs")
+    advice = _ON_SILENT_CLAIMS if pod.spec.resource_claims else "check that this scheduler runs"
+    obstacle = Obstacle(Because("not-tried", subject=name), clause, advice)
     if pod.spec.scheduling_gates:
         obstacle = of_scheduling_gates(pod)
     elif awaited := of_awaited_volume(dry_runs, pod):

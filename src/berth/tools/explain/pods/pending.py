@@ -33,6 +33,7 @@ from berth.tools.explain.formatting import (
 )
 from berth.tools.explain.messages import last_attempt
 from berth.tools.explain.messages.last_attempt import last_message
+from berth.tools.explain.messages.rare_rejections import ON_COLLISION
 from berth.tools.explain.nodes.main_rejection import survey_of
 from berth.tools.explain.nodes.placeholder_causes import of_placeholders
 from berth.tools.explain.nodes.reported_rejections import (
@@ -70,7 +71,7 @@ _VICTIMS_MAY_RETURN: Final = (
 def diagnose_pending(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Diagnosis:
     # A cluster copy cannot see that a device was allocated twice, and the usual remedies would give the device away.
     if COLLIDED in last_message(pod):
-        obstacle = of_last_attempt(dry_runs, pod, "its scheduler reports", last_attempt.ON_COLLISION)
+        obstacle = of_last_attempt(dry_runs, pod, "its scheduler reports", ON_COLLISION)
         return replace(waits(pod, obstacle), message=last_message(pod))
     if delayed := of_unseen_wait(dry_runs, pod):
         return delayed

@@ -26,6 +26,8 @@ from berth.tools.explain.messages.kueue_objects import AllOf
 from berth.tools.explain.messages.kueue_rejections import KueueRejection, KueueRejections
 from berth.tools.explain.messages.startup_components import clause_and_advice, own_taints
 from berth.tools.explain.nodes.filter_rejections import Obstacle
+from berth.tools.explain.references.known_objects import KnownObjects
+from berth.tools.explain.references.missing_names import missing_class
 
 _QUOTA: Final = re.compile(r"exceeded quota: \S+ requested: (\S+) used: \S+ limited: (\S+)")
 _ENDS_OF_JOBS: Final = ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")  # types of conditions
@@ -34,7 +36,11 @@ _ONE_DOWN: Final = '{"spec":{"strategy":{"rollingUpdate":{"maxUnavailable":1}}}}
 
 
 def blocked_pods(
-    workload: JsonObject, events: Events, kueue: KueueRejections, active_pods: Callable[[str], int]
+    workload: JsonObject,
+    events: Events,
+    kueue: KueueRejections,
+    active_pods: Callable[[str], int],
+    objects: KnownObjects | None = None,
 ) -> MissingPods | None:
     """Explain the workload's missing pods if it is suspended or in backoff, or if the API server rejects them.
 
@@ -42,7 +48,7 @@ def blocked_pods(
     """
     if suspension := _suspension(workload, kueue):
         return _document(title_of(workload), suspension)
-    if (rejection := refusal_of(workload, events)) is None:
+    if (rejection := refusal_of(workload, events, objects)) is None:
         return _document(title_of(workload), _job_backoff(workload, active_pods))
     return _worded(title_of(workload), Because("not-created"), rejection)
 
@@ -92,6 +98,11 @@ def rejected_by_quota(title: str, quota: JsonObject, reason: str) -> MissingPods
     clause = f"the ResourceQuota {quota['metadata']['name']} would reject them, because {reason}"
     advice = "change the requests and limits to meet the ResourceQuota, or ask a cluster admin to change it"
     return _worded(title, Because("not-created"), Finding(clause, advice, "cannot create pods"))
+
+
+def rejected_by_admission(title: str, finding: Finding) -> MissingPods:
+    """Explain that the API server would reject the pods of the workload *title*, which is not created yet."""
+    return _worded(title, Because("not-created"), replace(finding, lead="cannot create pods"))
 
 
 def exceeding_quota(title: str, quota: JsonObject, reason: str, others: Sequence[str]) -> MissingPods:
@@ -188,13 +199,14 @@ def failed_creation(workload: JsonObject, events: Events) -> Event | None:
     return Event(time, reporter="", reason="FailedCreate", message=condition["message"], is_warning=True, program="")
 
 
-def refusal_of(workload: JsonObject, events: Events) -> Finding | None:
+def refusal_of(workload: JsonObject, events: Events, objects: KnownObjects | None = None) -> Finding | None:
     """Return the API server's refusal to create the workload's pods, from its conditions or its events, or None."""
     event = failed_creation(workload, events)
     if event is None or not event.message:
         return None
     message = event.message
-    finding = usual_fix([("FailedCreate", message)]) or Finding(quoted(message), NO_GUESS)
+    known = missing_class(message, objects) or usual_fix([("FailedCreate", message)])
+    finding = known or Finding(quoted(message), NO_GUESS)
     if _keeps_all_old_pods(workload) and _may_fit_instead(message, workload["status"]["replicas"]):
         meta = workload["metadata"]
         command = shlex.join(("kubectl", "patch", f"deploy/{meta['name']}", "-n", meta["namespace"], "-p", _ONE_DOWN))
