@@ -54,8 +54,8 @@ class ReconcileError(Exception):
 class Controllers:
     """The controllers of one cluster, with their copy of its objects."""
 
-    def __init__(self) -> None:
-        self.state = ControllerCache()
+    def __init__(self, state: ControllerCache | None = None) -> None:
+        self.state = state or ControllerCache()
         self._due: dict[tuple[bool, Id], None] = {}  # (True for garbage collection, object), the oldest first
         self._later: dict[tuple[bool, Id], datetime] = {}  # objects to reconcile at a time, even without a change
 

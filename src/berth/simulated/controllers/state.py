@@ -44,7 +44,7 @@ class ControllerCache:
         self.changes = 0
         self._kinds: dict[str, dict[tuple[str, str], JsonObject]] = defaultdict(dict)
         self._ids: dict[str, Id] = {}  # by uid
-        self._dependents: dict[str, dict[Id, None]] = defaultdict(dict)  # by the owner's uid, or "kind/namespace"
+        self._dependents: dict[str, dict[Id, None]] = defaultdict(dict)  # by the owner's uid, or `orphans_key`
         self._labelled: dict[tuple[str, str, Label], dict[str, JsonObject]] = {}  # by kind and namespace, then name
 
     def put(self, kind: str, obj: JsonObject) -> None:
@@ -98,7 +98,7 @@ class ControllerCache:
         return [(key, self._kinds[key.kind][key[1:]]) for key in self._dependents.get(uid, ())]
 
     def orphans(self, kind: str, namespace: str) -> list[JsonObject]:
-        return [obj for _, obj in self.dependents(f"{kind}/{namespace}")]
+        return [obj for _, obj in self.dependents(orphans_key(kind, namespace))]
 
 
 def _labels(kind: str, obj: JsonObject) -> tuple[Label, ...]:
@@ -111,7 +111,12 @@ def _labels(kind: str, obj: JsonObject) -> tuple[Label, ...]:
 
 
 def _owner_uids(key: Id, obj: JsonObject) -> list[str]:
-    return [owner["uid"] for owner in items(obj["metadata"], "ownerReferences")] or [f"{key.kind}/{key.namespace}"]
+    return [owner["uid"] for owner in items(obj["metadata"], "ownerReferences")] or [orphans_key(*key[:2])]
+
+
+def orphans_key(kind: str, namespace: str) -> str:
+    """Return the key that takes the place of an owner's UID for the objects without an owner."""
+    return f"{kind}/{namespace}"
 
 
 def controller_of(obj: JsonObject) -> JsonObject | None:

@@ -6,7 +6,7 @@ cluster. Variables call the copy a *world*. Its *sources* are the inputs: manife
 Read the modules in this order:
 
 1. `snapshot`: `Snapshot`, the content of the sources. `input_limits` and `workload_sizes` bound it, and
-   `running_pods` spares most commands the manifests of running pods.
+   `running_pods` and `lazy_pod_cache` spare most commands the manifests of running pods.
 2. `simulated_cluster`: `SimulatedCluster`, the entry point, with the event loop and rollback.
 3. `simulated_api_server` and `loading`: the object store, and how the snapshot gets into it.
 4. `simulated_scheduler` and `core_link`: the scheduler core, its informers and its writes.

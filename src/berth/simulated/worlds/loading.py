@@ -1,6 +1,6 @@
 """Loads a `Snapshot` into the simulated API server, and reports the objects that pods refer to but that are missing."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from itertools import filterfalse
 from typing import Final
 
@@ -19,6 +19,7 @@ from berth.simulated.controllers.state import Id, controller_of
 from berth.simulated.controllers.volumes import class_name_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.generated_claims import device_claim_names
+from berth.simulated.worlds.lazy_pod_cache import LazyPodCache
 from berth.simulated.worlds.pod_lifecycle import in_phase
 from berth.simulated.worlds.quick_checks import is_well_formed
 from berth.simulated.worlds.running_pods import RunningPod, in_source_order
@@ -61,25 +62,10 @@ def load_existing(server: SimulatedApiServer, snapshot: Snapshot) -> list[JsonOb
     return in_order_to_apply(manifests)
 
 
-def counted_by_budgets(server: SimulatedApiServer, snapshot: Snapshot) -> list[RunningPod]:
-    """Return the lazy pods of the budgets that lack a minimum or a current status, because both depend on the pods."""
-    selectors: dict[str, list[Callable[[JsonObject], bool]]] = {}
-    for budget in server.all("PodDisruptionBudget"):
-        if not (_has_minimum(budget) and budget["status"].get("observedGeneration")):
-            with naming(budget, snapshot.places):
-                selectors.setdefault(budget["metadata"]["namespace"], []).append(covers(budget))
-
-    def is_counted(running: RunningPod) -> bool:
-        meta = running.pod.metadata
-        labelled = {"metadata": {"labels": meta.labels}}
-        return any(is_covered(labelled) for is_covered in selectors.get(meta.namespace, ()))
-
-    return list(filter(is_counted, snapshot.running)) if selectors else []
-
-
-def complete_budgets(server: SimulatedApiServer, snapshot: Snapshot) -> None:
+def complete_budgets(server: SimulatedApiServer, lazy_pods: LazyPodCache, snapshot: Snapshot) -> None:
     for budget in filterfalse(_has_minimum, server.all("PodDisruptionBudget")):
         with naming(budget, snapshot.places):
+            lazy_pods.store_covered(budget)
             _complete_budget(server, budget)
 
 
@@ -97,14 +83,6 @@ def _kept_bound(manifest: JsonObject) -> JsonObject:
     if not section(manifest, "spec").get("volumeName"):
         return manifest
     return replaced(manifest, ("metadata", "annotations", BIND_COMPLETED), "yes")
-
-
-def store_existing(server: SimulatedApiServer, objects: Iterable[JsonObject]) -> Iterator[JsonObject]:
-    """Store and yield *objects*. They come from a real API server, so they need no validation."""
-    for obj in objects:
-        _add_implied(server, stored := server.put(obj))
-        yield stored
-    server.absent_owners = {key: uid for key, uid in server.absent_owners.items() if uid not in server.ranks}
 
 
 def checked_placeholders(server: SimulatedApiServer, snapshot: Snapshot) -> Iterator[Pod]:
@@ -159,8 +137,7 @@ def _add_implied(server: SimulatedApiServer, obj: JsonObject) -> None:
     """Create the missing namespace and PriorityClass that *obj* refers to, and record its controller's UID."""
     namespace = obj["metadata"].get("namespace", "")
     server.add_namespace(namespace)
-    if owner := controller_of(obj):
-        server.absent_owners[Id(owner["kind"], namespace, owner["name"])] = owner["uid"]
+    server.note_owner(obj)
     spec = section(obj, "spec") if obj["kind"] == "Pod" else {}
     if (name := spec.get("priorityClassName")) and server.get("PriorityClass", "", name) is None:
         head = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": name}}

@@ -1,8 +1,8 @@
 """Lazy loading of running pods that affect a simulation only by occupying their node.
 
 Most pods of a large cluster are of this kind. To list jobs or to explain a pending pod, only the scheduler's cache
-needs them. So every source decodes them straight into the `Pod` struct, and `SimulatedCluster` builds their manifests
-and stores them in its API server only on demand, such as before a write.
+needs them. So every source decodes them straight into the `Pod` struct, and `LazyPodCache` builds and stores a pod's
+manifest only on demand.
 
 A reader produces a list of `SourceItem`s in the order of its source. `split` divides that list into the `objects` and
 the `running` of a `Snapshot`, and `in_source_order` restores it.

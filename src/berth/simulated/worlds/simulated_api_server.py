@@ -25,8 +25,8 @@ from berth.simulated.apiserver.kinds.served_resources import ResourceTable, Serv
 from berth.simulated.apiserver.storage.admission import DefaultAdmission
 from berth.simulated.apiserver.storage.object_registry import ObjectRegistry
 from berth.simulated.apiserver.storage.pod_writes import PodWrites
-from berth.simulated.apiserver.storage.store import Change, Entry, Key, Store, encode, stamp
-from berth.simulated.controllers.state import Id
+from berth.simulated.apiserver.storage.store import Change, Collection, Entry, Key, Store, encode, stamp
+from berth.simulated.controllers.state import Id, controller_of
 from berth.simulated.worlds.snapshot import InputError, title_of
 
 ROLLED_OUT: Final = frozenset({"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"})
@@ -59,7 +59,20 @@ def naming(obj: JsonObject, places: Mapping[str, str] | None = None) -> Iterator
         raise InputError(": ".join(filter(None, ((places or {}).get(title_of(obj)), title_of(obj), text)))) from error
 
 
+class _LazyCollection(Collection):
+    def __init__(self, before_lookup: Callable[[Key], None]) -> None:
+        super().__init__(history=1)
+        self._before_lookup = before_lookup
+
+    def get(self, key: Key) -> Entry | None:
+        self._before_lookup(key)
+        return super().get(key)
+
+
 class _TypedStore(Store):
+    def make_lazy(self, resource: ServedResource, before_lookup: Callable[[Key], None]) -> None:
+        self._collections[resource.collection] = _LazyCollection(before_lookup)
+
     def put(self, resource: ServedResource, key: Key, obj: JsonObject) -> Entry:
         if "kind" not in obj:
             obj = {"apiVersion": resource.api_version, "kind": resource.kind, **obj}
@@ -176,6 +189,21 @@ class SimulatedApiServer:
         if resource.generation:
             meta.setdefault("generation", 1)
         return self.store.put(resource, key, {**obj, "metadata": meta}).obj
+
+    def before_pod_lookup(self, store_pod: Callable[[Key], None]) -> None:
+        """Call *store_pod* whenever a pod is read or written by name. No pod may be stored yet."""
+        self.store.make_lazy(self.resources["Pod"], store_pod)
+
+    def store_existing(self, obj: JsonObject) -> JsonObject:
+        """Store an object that the cluster had from the start, without a watch event."""
+        stored = self.put(obj)
+        self.changes.pop()
+        self.note_owner(stored)
+        return stored
+
+    def note_owner(self, obj: JsonObject) -> None:
+        if owner := controller_of(obj):
+            self.absent_owners[Id(owner["kind"], obj["metadata"].get("namespace", ""), owner["name"])] = owner["uid"]
 
     def remove(self, obj: JsonObject) -> None:
         resource = self.resource_of(obj)

@@ -7,14 +7,13 @@ differently after a trial.
 """
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, replaced, section, with_condition, without
-from berth.api.meta import PodKey
 from berth.api.pod import Pod
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.cache import Cluster
@@ -26,22 +25,16 @@ from berth.simulated.apiserver.kinds.errors import StatusError
 from berth.simulated.apiserver.storage.object_registry import DeleteOptions
 from berth.simulated.apiserver.storage.store import Change, Entry
 from berth.simulated.controllers.job import end_of
-from berth.simulated.controllers.state import Id
+from berth.simulated.controllers.state import Id, controller_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.generated_claims import create_claims, release_devices
-from berth.simulated.worlds.loading import (
-    checked_placeholders,
-    complete_budgets,
-    counted_by_budgets,
-    load_existing,
-    note_gaps,
-    store_existing,
-)
+from berth.simulated.worlds.lazy_pod_cache import LazyPodCache
+from berth.simulated.worlds.loading import checked_placeholders, complete_budgets, load_existing, note_gaps
 from berth.simulated.worlds.node_copies import node_objects_like
 from berth.simulated.worlds.pod_lifecycle import PodEvent, PodLifecycle, Timing
-from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, key_in_store, kind_name, naming
+from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, SimulatedApiServer, key_in_store, kind_name, naming
 from berth.simulated.worlds.simulated_scheduler import SimulatedScheduler, limits_of, notes_on_plugins, queue_order
-from berth.simulated.worlds.snapshot import Snapshot, with_placeholders_apart, without_data
+from berth.simulated.worlds.snapshot import Snapshot, with_all_manifests, with_placeholders_apart, without_data
 from berth.simulated.worlds.workload_sizes import check_daemon_pods
 from berth.simulated.worlds.workloads import SIMULATED_WORKLOADS, SimulatedControllers, pending_copy
 
@@ -98,14 +91,21 @@ class SimulatedCluster:
         snapshot = with_placeholders_apart(snapshot)
         self.effective = effective
         self._timing = timing = timing or Timing()
+        if timing.pods_end:  # every running pod needs its timers
+            snapshot = with_all_manifests(snapshot)
         self._origin = replace(snapshot, objects=(), running=(), seed=snapshot.seed if seed is None else seed)
         # The manifests of new pods, without the defaults that the API server adds.
         self.written_pods = [obj for obj in snapshot.objects if obj["kind"] == "Pod" and not obj["metadata"].get("uid")]
         self.source_kinds = {obj["kind"] for obj in snapshot.objects}
         self.has_existing_pods = any(obj["kind"] == "Pod" and obj["metadata"].get("uid") for obj in snapshot.objects)
         self._server = server = SimulatedApiServer(effective.row.minor, snapshot.now_s)
+        self._lazy_pods = LazyPodCache(server, snapshot.running)
         self._controllers = SimulatedControllers(
-            server, snapshot.limits, jobs_end=timing.pods_end, groups_for_owners=effective.config.groups_for_owners
+            server,
+            self._lazy_pods,
+            snapshot.limits,
+            jobs_end=timing.pods_end,
+            groups_for_owners=effective.config.groups_for_owners,
         )
         self._lifecycle = PodLifecycle(server, self._controllers, timing)
         self.history = self._lifecycle.history
@@ -114,7 +114,6 @@ class SimulatedCluster:
         self.stopping = self._lifecycle.stopping
         self._observer = observer
         self._placeholders = {pod.key: pod for pod in checked_placeholders(server, snapshot)}
-        self._unstored = {each.pod.key: each for each in snapshot.running}
         self._core = self._new_core()
         self._is_core_loaded = False
         self._journals: list[dict[Id, Entry | None]] = []  # for each open trial, the objects before their first change
@@ -133,9 +132,7 @@ class SimulatedCluster:
         server = self._server
         check_daemon_pods(server, snapshot)
         manifests = load_existing(server, snapshot)
-        for counted in counted_by_budgets(server, snapshot):
-            server.put(self._unstored.pop(counted.pod.key).manifest())
-        complete_budgets(server, snapshot)
+        complete_budgets(server, self._lazy_pods, snapshot)
         server.changes.clear()
         for kind in server.resources:
             for obj in server.all(kind):
@@ -151,19 +148,9 @@ class SimulatedCluster:
         while self._lifecycle.next_timer_s <= self.now_s and manifests:
             self._fire_timers()
         note_gaps(server, snapshot)
-        self._core.load(snapshot.places, snapshot.pasts, self._unstored.values())
+        self._core.load(snapshot.places, snapshot.pasts, self._lazy_pods.unstored.values())
         self._is_core_loaded = True
         self._deliver()
-
-    def _store_running_pods(self) -> None:
-        """Give the API server, controllers and kubelets the running pods that only the scheduler has loaded so far."""
-        if self._unstored and self._is_core_loaded:
-            manifests = [each.manifest() for each in self._unstored.values()]
-            self._unstored = {}
-            for obj in store_existing(self._server, manifests):
-                self._controllers.load("Pod", obj)
-                self._lifecycle.load(obj)
-            self._server.changes.clear()
 
     # -- reading --------------------------------------------------------------------------------------------------
 
@@ -212,21 +199,24 @@ class SimulatedCluster:
 
     def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         """Return an object, or None. A custom *kind* includes its group, as in ``PodGroup.scheduling.x-k8s.io``."""
-        may_be_unstored = self._unstored and kind == "Pod"
-        if may_be_unstored and (running := self._unstored.get(PodKey(f"{namespace}/{name}"))):
-            return running.manifest()
         return self._server.get(kind, namespace, name)
 
     def stored(self, obj: JsonObject) -> JsonObject | None:
         """Return the object with the kind and the name of *obj*, or None."""
-        self._store_running_pods()
         return self._server.stored(obj)
 
     def all(self, kind: str) -> list[JsonObject]:
         """Return all objects of a kind, in the order of their arrival."""
         if kind == "Pod":
-            self._store_running_pods()
+            self._lazy_pods.store_all()
         return self._server.all(kind)
+
+    def controlled_by(self, uids: Collection[str], kind: str) -> list[JsonObject]:
+        """Return the objects of a kind whose controller has one of the *uids*, in the order of their arrival."""
+        state = self._controllers.state
+        owned = {key: obj for uid in sorted(uids) for key, obj in state.dependents(uid) if key.kind == kind}
+        controlled = (obj for obj in owned.values() if (controller_of(obj) or {}).get("uid") in uids)
+        return sorted(controlled, key=lambda obj: self._server.ranks[obj["metadata"]["uid"]])
 
     def all_but_pods(self) -> list[JsonObject]:
         return [obj for kind in self._server.resources if kind != "Pod" for obj in self._server.all(kind)]
@@ -266,6 +256,8 @@ class SimulatedCluster:
 
     def apply(self, manifest: JsonObject) -> JsonObject:
         """Create or update an object, with defaults and admission. A pod of the same name is replaced."""
+        if manifest["kind"] in ROLLED_OUT:  # a new workload takes its UID from the pods that name it
+            self._lazy_pods.store_all()
         with self._writing(manifest):
             return self._server.apply(self._cordoned_if_joining(manifest))
 
@@ -333,7 +325,6 @@ class SimulatedCluster:
 
     @contextmanager
     def _writing(self, obj: JsonObject) -> Iterator[None]:
-        self._store_running_pods()
         with naming(obj):
             yield
             self._deliver()
@@ -352,14 +343,12 @@ class SimulatedCluster:
 
     def reconcile(self) -> None:
         """Run only the controllers. No time passes."""
-        self._store_running_pods()
         self._deliver()
         while self._controllers.write_next():
             self._deliver()
 
     def schedule(self) -> None:
         """Run only the scheduler, until it has no more work. No time passes."""
-        self._store_running_pods()
         cycles_without_progress = 0
         while self.scheduler.has_work:
             max_cycles = _SPARE_CYCLES + _CYCLES_PER_POD * len(self.cluster.unscheduled)
@@ -485,7 +474,6 @@ class SimulatedCluster:
         rebuilt if a bound or nominated member of a pod group has changed, or an attempt, a binding or a preemption is
         in flight, because the core has state about these that the objects do not show.
         """
-        self._store_running_pods()
         joining = self._joining
         failures = self.failures
         self._journals.append({})
@@ -524,7 +512,7 @@ class SimulatedCluster:
                 self._core.inform(resource, change.previous, None if change.kind == "DELETED" else change.entry)
         else:
             self._core = self._new_core()
-            self._core.load({}, self._origin.pasts)
+            self._core.load({}, self._origin.pasts, self._lazy_pods.unstored.values())
         self._deliver()
 
     def _is_placed_group_member(self, key: Id, before: Entry | None) -> bool:

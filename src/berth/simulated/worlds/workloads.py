@@ -53,9 +53,15 @@ class SimulatedControllers(Controllers):
     """
 
     def __init__(
-        self, server: SimulatedApiServer, limits: InputLimits, *, jobs_end: bool, groups_for_owners: bool
+        self,
+        server: SimulatedApiServer,
+        state: ControllerCache,
+        limits: InputLimits,
+        *,
+        jobs_end: bool,
+        groups_for_owners: bool,
     ) -> None:
-        super().__init__()
+        super().__init__(state)
         self._server = server
         self._limits = limits
         self._jobs_end = jobs_end

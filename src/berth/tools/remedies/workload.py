@@ -5,9 +5,12 @@ from functools import cached_property
 from typing import Final
 
 from berth.api.json_objects import JsonObject, replaced, section
+from berth.api.meta import PodKey
 from berth.api.pod import Pod
+from berth.simulated.controllers.pods import is_active
 from berth.simulated.controllers.revisions import REVISION_HASH
 from berth.simulated.controllers.state import controller_of
+from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.remedies.changes import Change, changed_pod, deleted_pods
@@ -32,7 +35,7 @@ class Workload:
 
     def __init__(self, world: SimulatedCluster, members: Sequence[Pod]) -> None:
         self._world = world
-        self._keys = {each.key for each in members}
+        self._keys = dict.fromkeys(each.key for each in members)
         self.members = list(map(self._stored, members))
         is_group = world.cluster.group_of(members[0]) is not None
         self._owner = None if is_group else controller_of(self.members[0])
@@ -40,7 +43,7 @@ class Workload:
         others = (each for each in self._waiting() if each.key not in self._keys)
         self.replicas = [self._stored(each) for each in others if not each.status.nominated_node_name]
         self.alike = [each for each in self.replicas if controller_of(each) == self._owner]
-        self.running = list(map(self._stored, self.running_now()))
+        self.running = self._running()
         self.lacking = max(self.count_lacking(), len(members))
         self._is_unapplied = False
 
@@ -60,23 +63,23 @@ class Workload:
     def _replica_sets(self) -> list[JsonObject]:
         if self.manifest is None or self.manifest["kind"] != "Deployment":
             return []
-        uid = self.manifest["metadata"]["uid"]
-        return [each for each in self._world.all("ReplicaSet") if (controller_of(each) or {}).get("uid") == uid]
+        return self._world.controlled_by([self.manifest["metadata"]["uid"]], "ReplicaSet")
+
+    def _pods(self) -> list[JsonObject]:
+        return self._world.controlled_by(self._controllers(), "Pod")
 
     def _waiting(self) -> list[Pod]:
-        owners = self._controllers()
-        return [pod for pod in self._world.waiting() if pod.key in self._keys or pod.metadata.controller_uid in owners]
+        """Return the pending members, then the workload's other pending pods in the order of their arrival."""
+        keys = dict.fromkeys((*self._keys, *(PodKey("/".join(key_in_store(each))) for each in self._pods())))
+        pods = filter(None, map(self._world.cluster.unscheduled.get, keys))
+        return [pod for pod in pods if pod.metadata.deletion_timestamp is None]
+
+    def _running(self) -> list[JsonObject]:
+        return [each for each in self._pods() if each["spec"].get("nodeName") and is_active(each)]
 
     def running_now(self) -> list[Pod]:
         """Return the workload's pods that have a node at this moment."""
-        owners = self._controllers()
-        cluster = self._world.cluster
-        if not owners:
-            return []
-        namespace = self.members[0]["metadata"]["namespace"]
-        near = [each for each in cluster.placed_pods() if each.info.pod.metadata.namespace == namespace]
-        pods = (each.info.pod for each in near if not each.assumed)
-        return [pod for pod in pods if pod.metadata.controller_uid in owners and not pod.metadata.deletion_timestamp]
+        return [decoded(each, Pod) for each in self._running()]
 
     def waiting_uids(self) -> set[str]:
         """Return the UIDs of the workload's pods that are currently pending in the simulated cluster."""
@@ -88,7 +91,7 @@ class Workload:
         if not waiting:
             return 0
         if self.manifest and self.manifest["kind"] == "StatefulSet":
-            return max(waiting, int(self.manifest["spec"].get("replicas", 1)) - len(self.running_now()))
+            return max(waiting, int(self.manifest["spec"].get("replicas", 1)) - len(self._running()))
         return waiting
 
     @property
