@@ -18,7 +18,7 @@ from pathlib import Path
 from e2e.controlplane import build
 from testkit.live import device_claims
 from testkit.live.pod_groups import BuiltInGroups
-from testkit.live.remedy_cases import CASES, WEB, WITH_CONTROLLERS, RemedyCase, gang_cases
+from testkit.live.remedy_cases import CASES, WEB, WITH_COMPETITORS, WITH_CONTROLLERS, RemedyCase, gang_cases
 from testkit.live.scene import Scene, condition_of
 from testkit.servers.client import PODS, collection_path
 from testkit.servers.clusters import RealCluster
@@ -67,6 +67,8 @@ class Applier:
             for obj in objects:  # no kubelet would end a victim
                 grace = {"spec": {**obj["spec"], "terminationGracePeriodSeconds": 0}} if obj["kind"] == "Pod" else {}
                 self._scene.create(obj | grace)
+                if obj["kind"] == "PriorityClass":  # admission reads the classes from a cache
+                    time.sleep(_QUIET_S)
             if len(objects) > len(case.objects):
                 self._scene.until(
                     "adoption", lambda: all("ownerReferences" in it["metadata"] for it in self._pods("web"))
@@ -93,7 +95,7 @@ class Applier:
         api.wipe([collection_path(each) for kind in _WORKLOADS for each in objects if each["kind"] == kind])
         time.sleep(_QUIET_S * self._has_controllers)
         device_claims.wipe(api)
-        api.wipe([collection_path(each) for each in objects])
+        api.wipe([collection_path(each) for each in objects if each["kind"] != "PriorityClass"])
         api.wipe()
         for name in (each["metadata"]["name"] for each in api.items(_CLASSES)):
             if name.startswith("priority-"):
@@ -157,7 +159,7 @@ def _one_unit_less(remedy: JsonObject) -> list[str]:
 
 def main() -> int:
     groups = BuiltInGroups(os.environ.get("K8S") or build.DEFAULT_MINOR)
-    cases = CASES | WITH_CONTROLLERS | gang_cases(groups)
+    cases = CASES | WITH_CONTROLLERS | WITH_COMPETITORS | gang_cases(groups)
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--case", action="append", choices=cases, help="default: all")
     names = parser.parse_args().case or cases
@@ -172,7 +174,8 @@ def main() -> int:
         scene = Scene(RealCluster(plane), Path(folder))
         try:
             scene.start_scheduler(groups.gates_flag()).wait_synced()
-            applier = Applier(scene, assets, groups.gates_flag(), has_controllers=True)
+            (config,) = scene.folder.glob("berth-*.yaml")
+            applier = Applier(scene, assets, groups.gates_flag(), f"--config={config}", has_controllers=True)
             for name in names:
                 for line in applier.check(cases[name]):
                     print(f"{name:18} {line}", flush=True)

@@ -141,6 +141,40 @@ CASES = {
     ),
 }
 
+
+def _urgent(*cpus: str, policy: str = "Never") -> list[JsonObject]:
+    """Pending pods that a scheduler tries before `p`."""
+    head = an_object("scheduling.k8s.io/v1", "PriorityClass", "priority-urgent", value=100, preemptionPolicy=policy)
+    pods = (a_pod(f"urgent-{number}", cpu=cpu, priorityClassName="priority-urgent") for number, cpu in enumerate(cpus))
+    return [head, *pods]
+
+
+_LARGER = f"{_NEW}, but with 7 CPU"
+_BESIDE_A_RIVAL = [
+    "lower the CPU request from 3 to 2.5",
+    "lower web's CPU request from 1500m to 1000m, in its pod on a",
+    _LARGER,
+]
+
+WITH_COMPETITORS = {
+    "rivals of new nodes": RemedyCase(
+        [a_node("a"), a_pod("db", cpu="2", nodeName="a"), *_urgent("4", "4", "9"), a_pod("p", cpu="3")],
+        ["lower the CPU request from 3 to 2", "lower db's CPU request from 2 to 1, in its pod on a", _LARGER],
+    ),
+    "rival of a victim": RemedyCase([*_pieces(), *_urgent("4"), a_pod("p", cpu="3")], _BESIDE_A_RIVAL),
+    "rival of a rollout": RemedyCase(
+        [*_pieces(), *_urgent("4"), a_workload("Deployment", a_pod("p", cpu="3"))], _BESIDE_A_RIVAL
+    ),
+    "rival of a resize": RemedyCase(
+        [*_pieces(), *_urgent("2600m"), a_pod("p", cpu="3")],
+        ["lower the CPU request from 3 to 2.5", f"{_NEW}, but with at least 5.6 CPU (other pods request 2.6)"],
+    ),
+    "rival of a cordon": RemedyCase(
+        [cordoned("a"), cordoned("b"), *_urgent("3", policy="PreemptLowerPriority"), a_pod("p", cpu="3")],
+        ["add 2 more nodes like a", "uncordon a, and lower the CPU request from 3 to 1"],
+    ),
+}
+
 WITH_CONTROLLERS = {
     "claim": RemedyCase(
         [

@@ -5,7 +5,7 @@ import pytest
 from hack.suites.cheapest_remedies import compare
 from testkit.live.manifests import a_node, a_pod, a_taint, affinity_term
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups, members
-from testkit.live.remedy_cases import CASES, WEB, WITH_CONTROLLERS, cordoned, gang_cases, owned
+from testkit.live.remedy_cases import CASES, WEB, WITH_COMPETITORS, WITH_CONTROLLERS, cordoned, gang_cases, owned
 from testkit.worlds import a_workload, six_nodes, world_of
 
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
@@ -45,9 +45,9 @@ def test_the_example_has_its_remedies_with_prices_and_edges() -> None:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("name", CASES | WITH_CONTROLLERS)
+@pytest.mark.parametrize("name", CASES | WITH_CONTROLLERS | WITH_COMPETITORS)
 def test_each_cause_has_its_remedies(name: str) -> None:
-    case = (CASES | WITH_CONTROLLERS)[name]
+    case = (CASES | WITH_CONTROLLERS | WITH_COMPETITORS)[name]
     assert _texts(world_of(*case.objects)) == case.texts
 
 

@@ -249,7 +249,10 @@ def smallest_nodes(
     if needed and not fits_all(with_sizes(needed)):
         needed = least(fits_all)
     like = world.get("Node", "", change.data["like"]) or {}
-    return _worded(with_sizes(needed), attempt, like) if needed else change
+    # The text says "like n1" for any size up to that of n1, but a competing pod may take a node of that full size.
+    as_worded = {resource: max(size, _size_when_new(like, resource)) for resource, size in needed.items()}
+    is_outbid = as_worded not in (needed, change.data["allocatable"]) and not fits_one(with_sizes(as_worded))
+    return _worded(with_sizes(needed), attempt, like) if needed and not is_outbid else change
 
 
 def _worded(change: Change, attempt: Callable[[Change], Outcome], like: JsonObject) -> Change:

@@ -241,15 +241,14 @@ class Verifier:
         """Apply a remedy's *changes* to the simulated cluster, and roll them back at the end of the block.
 
         Yields the pod and the other pending pods of its group, edited and in the scheduling queue. If
-        *with_competing_pods* is set and the changes affect the cluster, the pending pods of other workloads are
-        scheduled first.
+        *with_competing_pods* is set, and the changes affect the cluster or the block lets time pass (*settles*), the
+        pending pods of other workloads are scheduled first.
 
         Raises `OutOfTimeError` after the search's deadline, and `InputError` if a changed object is invalid.
         """
         world = self.world
-        with self._trial(
-            changes, with_competing_pods=with_competing_pods and _changes_cluster(changes), settles=settles
-        ):
+        may_free_resources = settles is not None or _changes_cluster(changes)
+        with self._trial(changes, with_competing_pods=with_competing_pods and may_free_resources, settles=settles):
             for obj in (obj for each in changes for obj in each.leaving):
                 if stored := world.get("Pod", *key_in_store(obj)):
                     world.remove(stored)
