@@ -1,18 +1,25 @@
 """A trial queues only the pending pods that its change concerns, and finds what it would find with all of them."""
 
 import json
+from itertools import count
 from random import Random
 
 import pytest
 from testkit.effort import cases
-from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.live.manifests import a_node, a_pod, a_taint, keep_apart_from
+from testkit.live.remedy_cases import HOST
 from testkit.worlds import a_workload, ended, world_of
 
 from berth.api.json_objects import merge_patch
 from berth.cli.main import main
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.answers import cluster_copy_answers
+from berth.tools.remedies import search
+from berth.tools.remedies.changes import added_nodes
 from berth.tools.remedies.competing_pods import CompetingPods, Reach
 from berth.tools.remedies.search import SearchOptions, find_remedies
+from berth.tools.remedies.verification import OutOfTimeError, Verifier, change_cluster
+from berth.tools.remedies.workload import Workload
 
 
 def remedies_for(world, app):
@@ -24,6 +31,7 @@ def remedies_for(world, app):
 def queue_all_in_each_trial(monkeypatch):
     monkeypatch.setattr(CompetingPods, "hide_blocked", lambda *_: None)
     monkeypatch.setattr(CompetingPods, "affected", lambda self, *_: [each.manifest for each in self.in_order])
+    monkeypatch.setattr(Verifier, "may_fit", lambda *_: True)
 
 
 def busy_world(seed):
@@ -67,6 +75,30 @@ def test_pods_that_no_change_can_help_are_never_queued(monkeypatch):
     pending = a_pod("web", cpu="3"), a_pod("huge", cpu="99"), elsewhere, a_pod("small", cpu="3")
     world = ended(a_node("n", cpu="4"), a_pod("old", cpu="3"), *pending)
     assert queued_beside(world, monkeypatch) == {"small"}
+
+
+def test_no_trial_adds_nodes_for_pods_that_cannot_use_them(monkeypatch):
+    huge = (a_pod(f"huge-{number}", cpu="99") for number in range(5))
+    world = ended(a_node("n", cpu="4"), a_pod("old", cpu="4"), a_pod("web", cpu="3"), a_pod("small", cpu="3"), *huge)
+    sizes = set()
+    monkeypatch.setattr(
+        "berth.tools.remedies.verification.change_cluster",
+        lambda world, changes: sizes.add(len(added_nodes(changes))) or change_cluster(world, changes),
+    )
+    monkeypatch.setattr(search, "candidates_of_pod", lambda *_: ())
+    assert "node" in dict(remedies_for(world, "web"))
+    assert max(sizes) == 2
+
+
+def test_a_remedy_for_some_replicas_is_withdrawn_if_the_time_ends_before_larger_sizes_are_tried(monkeypatch):
+    def end(*_):
+        raise OutOfTimeError
+
+    world = ended(a_node("n", cpu="4"), a_pod("old", cpu="4"), a_workload("Job", "web", cpu="3", parallelism=3))
+    monkeypatch.setattr(search, "candidates_of_cluster", lambda *_: ())
+    assert remedies_for(world, "web") == [("node", "add 3 more nodes like n")]
+    monkeypatch.setattr(search._Search, "_try_larger", end)
+    assert remedies_for(world, "web") == []
 
 
 def affected(world, reach, change=None):
@@ -123,3 +155,69 @@ def test_each_of_many_causes_gets_a_remedy_before_any_gets_its_best(monkeypatch,
         "default/small": "toleration",
         "default/large": "uncordon",
     }
+
+
+def test_a_workload_is_searched_last_if_another_with_its_cause_got_no_remedy(monkeypatch):
+    def finding_none(_world, pod, *_):
+        searched.append(pod.metadata.name[0])
+        return (), search.SearchSummary()
+
+    searched = []
+    monkeypatch.setattr("berth.tools.answers.procedure.find_remedies", finding_none)
+    workloads = (a_workload("Job", name, cpu="9", parallelism=2) for name in "ab")
+    world = ended(a_node("n", cpu="4"), *workloads, a_pod("c", nodeSelector={"pool": "none"}))
+    monkeypatch.setattr(cluster_copy_answers, "_SHORTEST_SEARCH_S", 1000)
+    cluster_copy_answers.CopyAnswers(world, "test", SearchOptions(time_s=600)).about_many(world.waiting())
+    assert searched[:3] == ["a", "c", "b"]
+
+
+def contested_world(seed):
+    """The workload `p` probably waits, beside pods of all kinds that run or wait."""
+    random = Random(seed)
+    nodes = [a_node(name, cpu="4", labels={"pool": random.choice("ab")}) for name in "abc"]
+    nodes[0] = merge_patch(nodes[0], {"spec": random.choice(({"unschedulable": True}, {"taints": [a_taint("t")]}, {}))})
+    world = ended(*nodes, a_workload("Deployment", "web", cpu=random.choice(("1", "1500m", "2")), replicas=3))
+    rules = (
+        {},
+        {"preemptionPolicy": "Never"},
+        {"nodeSelector": {"pool": "a"}},
+        {"tolerations": [{"operator": "Exists"}], "preemptionPolicy": "Never"},
+        {"affinity": keep_apart_from("web", HOST)},
+    )
+    for number in range(3):
+        spec = {"priority": random.choice((0, 5, 5)), **random.choice(rules)}
+        world.apply(merge_patch(a_pod(f"other-{number}", cpu=random.choice("234")), {"spec": spec}))
+    world.run()
+    cpu = random.choice(("2", "3"))
+    world.apply(random.choice((a_pod("p", cpu=cpu), a_workload("Deployment", "p", cpu=cpu, replicas=2))))
+    world.run()
+    return world
+
+
+def pod_p(world):
+    return next((each for each in world.waiting() if each.metadata.name.startswith("p")), None)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(cases(12)))
+def test_each_remedy_works_in_a_copy_that_hides_no_pod(seed, monkeypatch):
+    kept = []
+    keep = search._Search._keep
+
+    def noting(self, candidates, changes, outcome, price):
+        kept.append((changes, outcome))
+        keep(self, candidates, changes, outcome, price)
+
+    monkeypatch.setattr(search._Search, "_keep", noting)
+    world = next(each for each in map(contested_world, count(100 * seed)) if pod_p(each))
+    start = world.snapshot()
+    world = SimulatedCluster(start, world.effective)
+    find_remedies(world, pod_p(world), SearchOptions(depth=1, show_all=True), lambda: 0)
+    assert kept
+    for changes, outcome in (each for each in kept if not each[1].plan):
+        plain = SimulatedCluster(start, world.effective)
+        workload = Workload(plain, [pod_p(plain)])
+        change_cluster(plain, changes)
+        workload.change(changes)
+        plain.run()
+        assert workload.count_lacking() <= outcome.left, [each.text for each in changes]

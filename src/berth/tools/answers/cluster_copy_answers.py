@@ -51,7 +51,7 @@ _ONE_NAMESPACE: Final = "You may not list all nodes and pods, so the nodes were 
 _GAP: Final = "No source has the "
 _GAPS_OF_ALL: Final = (f"{_GAP}Node ", f"{_GAP}DaemonSet ")  # other missing objects concern only the pods that use them
 _SHORTEST_PLAY_S: Final = 5.0  # --time 0 asks for no search, but new pods must still be placed
-_SHORTEST_FIRST_SEARCH_S: Final = 0.25  # enough to bisect one request on 500 nodes
+_SHORTEST_FIRST_SEARCH_S: Final = 0.5  # enough to bisect one request on 500 nodes
 _SHORTEST_SEARCH_S: Final = 1.0  # many shorter ones would all find nothing
 
 
@@ -252,21 +252,28 @@ class CopyAnswers:
     def _with_first_remedies(self, examples: Sequence[Diagnosis], end_s: float) -> dict[str, Diagnosis]:
         """Find one remedy for each of many causes, before any search looks for the best. Omit causes that get none.
 
-        These searches share the work of hiding the pending pods. Groups come last, because their trials are slow.
+        These searches share the work of hiding the pending pods. Groups come last, because their trials are slow. A
+        workload also waits if another workload with the same cause has got no remedy.
         """
         world = self.world
         search = replace(self._search, depth=1, stops_at_first=True)
-        examples = sorted(examples, key=lambda each: each.group is not None)
+        pending = {each.pod: (each, cause_key(each)) for each in examples}
+        fruitless = set[Hashable]()
         found = {}
         with world.trial():
             competing = CompetingPods(world)
             competing.hide_blocked(world.scheduler.dry_runs())
-            for index, example in enumerate(examples):
-                time_s = _share_s(end_s, len(examples) - index, _SHORTEST_FIRST_SEARCH_S)
-                if time_s > 0 and (pod := world.pod(example.pod)):
+            while pending and (time_s := _share_s(end_s, len(pending), _SHORTEST_FIRST_SEARCH_S)) > 0:
+                example, cause = min(pending.values(), key=lambda it: (it[0].group is not None, it[1] in fruitless))
+                del pending[example.pod]
+                if pod := world.pod(example.pod):
                     with competing.showing(PodWorkload(world, [pod]).waiting_uids()) as hidden:
-                        found[example.pod] = self._advised(example, time_s, replace(search, hidden=hidden))
-        return {key: each for key, each in found.items() if each.remedies}
+                        example = self._advised(example, time_s, replace(search, hidden=hidden))
+                if example.remedies:
+                    found[example.pod] = example
+                else:
+                    fruitless.add(cause)
+        return found
 
     def _causes(self, pods: Sequence[Pod], end_s: float) -> list[CauseGroup]:
         dry_runs = self.world.scheduler.dry_runs()

@@ -75,7 +75,7 @@ def reach_of(
         wanted,
         of_storage=bool(kinds & storage),
         of_quota=any(dry_runs.quotas.queue_of(each.pod) for each in freeing),
-        of_all=bool(kinds - storage - {"Node", "Pod"}),
+        of_all=bool(kinds - storage - {"Node", "Pod", "PriorityClass"}),
     )
 
 

@@ -10,7 +10,7 @@ no other cause. If the replacement of a preemption victim finds no node, larger 
 other pods.
 
 Finally the whole workload is simulated. If three replicas are pending and one new node takes only two, the remedy grows
-to two nodes.
+to two nodes. The changes that are quick to verify are tried first, because the time may end before the others.
 
 No remedy changes one resource twice, or combines a move with a new priority or a resize. If Berth is a second
 scheduler, no remedy makes it preempt kube-scheduler's pods. No remedy tolerates ``not-ready``, changes a node's zone or
@@ -24,7 +24,7 @@ from contextlib import contextmanager
 from functools import cache, partial
 from itertools import combinations
 from math import ceil, inf
-from typing import Final, Self
+from typing import Final, NamedTuple, Self
 
 import msgspec
 from msgspec.structs import replace
@@ -88,6 +88,7 @@ _USUAL_DEPTH: Final = 2
 _MANY_TRIALS: Final = 100  # about a second; a user then prefers a good answer to waiting for a cheaper one
 _STOPPED: Final = "The search ended early, because a remedy places all pods."
 _STOPPED_WITH_HINT: Final = f"{_STOPPED} --all tries further combinations."
+_SLOW_KINDS: Final = frozenset({"priority", "node", MOVE_CANDIDATE.kind})
 _SPREAD: Final = "topologySpreadConstraints"
 _WITHOUT_SPREAD: Final = Change("", "", {}, {}, partial(with_spec, patch={_SPREAD: None}))
 
@@ -161,7 +162,7 @@ def find_remedies(
         of_daemon_set = list(map(verifier.with_excluded_nodes, of_daemon_set))
     events = Events(world.source.events, world.all("Node"), world.written_pods)
     waits = waits_for_node(verifier.workload, events, options.prices)
-    remedies = in_order(world, pod, (*waits, *of_daemon_set, *search.best.values()), options.prices)
+    remedies = in_order(world, pod, (*waits, *of_daemon_set, *search.remedies), options.prices)
     if verifier.workload.is_too_large and remedies and not isinstance(verifier, FileVerifier):
         sentences.append("The rollout is too large to simulate: only the waiting pods were changed.")
     if own_plugins := sorted(search.rejecting & world.effective.user_plugins.keys()):
@@ -218,6 +219,14 @@ class _Targets(msgspec.Struct, frozen=True):
         return cls(added, nodes, nodes[0] if nodes and num_pending == 1 else "")
 
 
+class _Kept(NamedTuple):
+    """A verified remedy. It *is_partial* if it leaves pods pending."""
+
+    remedy: Remedy
+    is_partial: bool
+    is_surcharged: bool
+
+
 class _Search:
     """One branch-and-bound search for the least disruptive remedies for a pending pod.
 
@@ -226,7 +235,6 @@ class _Search:
     taint and add a node" is dropped if the toleration alone is enough.
 
     Attributes:
-        best: the cheapest remedy for each combination of kinds.
         rejecting: the plugins that have rejected a node.
         errors: the first error of each part of the search that has failed.
     """
@@ -251,19 +259,22 @@ class _Search:
             for candidate in each.candidates
             if not self._prior or candidate.kind == "mend"
         ]
-        self.best: dict[tuple[str, ...], Remedy] = {}
+        self._kept: dict[tuple[str, ...], _Kept] = {}  # the cheapest remedy for each combination of kinds
         self._known: dict[str, Candidate] = {}  # one object per candidate, so that a set is tried in one order only
         self._smallest: dict[Candidate, Change] = {}
         self._harmed: dict[Candidates, dict[str, Pod]] = {}  # by rejected combination, the victims that it would harm
+        self._useful_nodes: dict[Candidates, int] = {}  # the most new nodes that can help
         self._left_out_nodes = False
-        self._surcharged: set[tuple[str, ...]] = set()  # keys of `best`
-        self._partial: set[tuple[str, ...]] = set()  # those that leave pods pending
         self._owners = owner_uids(verifier.world.all("Service"))  # a waiting pod has had no time to create others
         self.rejecting: set[str] = set()
         self.errors: dict[str, str] = {}
 
+    @property
+    def remedies(self) -> list[Remedy]:
+        return [each.remedy for each in self._kept.values()]
+
     def run(self, *, has_others: bool) -> SearchSummary:
-        """Fill `best` with remedies, and return a sentence on what was tried.
+        """Search for `remedies`, and return a sentence on what was tried.
 
         *has_others* means that the caller has found remedies elsewhere, so the sentence must not say that none helps.
         """
@@ -276,7 +287,7 @@ class _Search:
             tried = 0
             try:
                 sets = self._extended(sets)
-                for candidates in sorted(sets, key=self._needs_many_trials):
+                for candidates in sorted(sets, key=self._effort):
                     with self._contained(f"a change of the kind {' and '.join(each.kind for each in candidates)}"):
                         self._try(candidates)
                         for fewer in self._with_fewer_labels(candidates):
@@ -291,14 +302,31 @@ class _Search:
         where = ", on the nearest nodes of each kind" if self._left_out_nodes else ""
         sizes = ("", ", alone or in pairs", ", alone, in pairs or in triples")[len(covered) - 1]
         text = f"None of the changes that Berth knows helps{sizes}{where}."
-        if self.best or has_others:
+        if self._kept or has_others:
             text = f"{' and '.join(covered).capitalize()} were tried{where}."
         is_routine = self._options.depth == _USUAL_DEPTH and not where
         return SearchSummary(text) if is_routine else SearchSummary(caveats=text)
 
-    def _needs_many_trials(self, candidates: Candidates) -> bool:
-        """Return False for changes of the pod that have no size to bisect, such as a toleration."""
-        return any(each.most > 1 or not self._smallest[each].of_pod for each in candidates)
+    def _effort(self, candidates: Candidates) -> int:
+        """Return the order in which to try *candidates*, so that a search with little time finds a good remedy.
+
+        Changes without a size come first, such as a toleration or a new claim, and then smaller requests. Simulating
+        evictions or new nodes takes longest, and a surcharged change is rarely the best.
+        """
+
+        def effort(candidate: Candidate) -> int:
+            change = self._smallest[candidate]
+            if candidate.kind in _SLOW_KINDS or self._has_surcharge([change]):
+                return 2
+            if candidate.most == 1:
+                return 0
+            return 1 if change.of_pod else 2
+
+        return max(map(effort, candidates))
+
+    def _has_surcharge(self, changes: Iterable[Change]) -> bool:
+        prices = self._options.prices
+        return any(each.costs.get(name, 0) * prices[name] for each in changes for name in SURCHARGES)
 
     @contextmanager
     def _contained(self, part: str) -> Iterator[None]:
@@ -312,7 +340,7 @@ class _Search:
 
     @property
     def _has_first(self) -> bool:
-        return self._options.stops_at_first and bool(self.best.keys() - self._partial)
+        return self._options.stops_at_first and not all(each.is_partial for each in self._kept.values())
 
     @property
     def _has_enough(self) -> bool:
@@ -322,7 +350,7 @@ class _Search:
         single pending pod, or with ``--all``.
         """
         is_long = self._verifier.workload.lacking > 1 and self._verifier.trials > _MANY_TRIALS
-        return is_long and not self._options.show_all and bool(self.best.keys() - self._surcharged)
+        return is_long and not self._options.show_all and not all(each.is_surcharged for each in self._kept.values())
 
     def _extended(self, sets: Iterable[Candidates]) -> list[Candidates]:
         """Return the combinations of candidate remedies to test next: each of *sets*, with one more candidate added.
@@ -471,14 +499,14 @@ class _Search:
         also be among the five cheapest. If such a known remedy has a large penalty, most combinations would beat it, so
         the new remedy must then beat all remedies found so far.
         """
-        kinds = sorted(each.kind for each in candidates)
+        kinds = _kinds(candidates)
         parts = (part for size in range(len(kinds)) for part in combinations(kinds, size + 1))
-        found = [part for part in parts if part in self.best]
-        limits = [self.best[part].price for part in found]
-        if any(len(part) < len(kinds) and part in self._surcharged for part in found):
-            limits += (each.price for each in self.best.values())
+        found = {part: self._kept[part] for part in parts if part in self._kept}
+        limits = [each.remedy.price for each in found.values()]
+        if any(len(part) < len(kinds) and each.is_surcharged for part, each in found.items()):
+            limits += (each.price for each in self.remedies)
         if not self._options.show_all:
-            limits += sorted(each.price for each in self.best.values())[_SHOWN - 1 :]
+            limits += sorted(each.price for each in self.remedies)[_SHOWN - 1 :]
         return min(limits, default=inf)
 
     def _may_win(self, candidates: Candidates, left: int = 0) -> bool:
@@ -504,11 +532,24 @@ class _Search:
             changes = (other.at(size) if other is candidate else self._smallest[other] for other in candidates)
             return self._price(changes, self._costs_of_left(left)) >= limit
 
+        def most(candidate: Candidate) -> int:
+            useful = self._useful_nodes.get(candidates, candidate.most) if candidate.kind == "node" else candidate.most
+            return bisect_left(range(useful + 1), True, 2, key=partial(is_too_expensive, candidate)) - 1
+
         limit = self._limit(candidates)
-        return tuple(
-            bisect_left(range(other.most + 1), True, 2, key=partial(is_too_expensive, other)) - 1
-            for other in candidates
-        )
+        return tuple(map(most, candidates))
+
+    def _limit_new_nodes(self, candidates: Candidates) -> None:
+        """Allow one new node for each pod of the workload, and for each competing pod that could use such a node.
+
+        Adding 256 nodes takes a second in each trial, and most pending pods wait for something else.
+        """
+        lacking = self._verifier.workload.lacking
+        nodes = next((each for each in candidates if each.kind == "node" and each.most > lacking), None)
+        if nodes:
+            self._useful_nodes[candidates] = lacking
+            competitors = self._verifier.count_competitors(_at(candidates, self._most(candidates)))
+            self._useful_nodes[candidates] = min(lacking + competitors, nodes.most)
 
     def _most_moves(self, candidates: Candidates) -> float:
         """Return the most pods that a remedy combining *candidates* may move, and still beat the known remedies."""
@@ -523,6 +564,7 @@ class _Search:
         """
         if not self._may_win(candidates):
             return
+        self._limit_new_nodes(candidates)
         most_moves = self._most_moves(candidates)
         attempt = cache(lambda sizes: self._verifier.attempt(_at(candidates, sizes), most_moves))
 
@@ -536,22 +578,50 @@ class _Search:
         is_last = len(candidates) == self._options.depth  # else a longer set needs to know the victims that these harm
         if is_last and not self._may_place_enough(candidates, evaluated, simulated):
             return
-        left = [
-            self._try_sizes(candidates, sizes, attempt(sizes)) for sizes in thresholds(self._most(candidates), attempt)
-        ]
-        if candidates in self._harmed and any(each.most > 1 for each in candidates):
-            left += (
-                self._try_sizes(candidates, sizes, evaluated(sizes))
-                for sizes in thresholds(self._most(candidates), evaluated)
-            )
-        may_improve = any(left) and self._may_win(candidates)
-        if may_improve and max(most := self._most(candidates)) > 1:
-            fewest = simulated(most).left
-            if fewest < min(filter(None, left)) and self._may_place_enough(candidates, evaluated, simulated):
-                sizes = least_sizes(most, lambda sizes: simulated(sizes).left <= fewest)
-                self._keep_if_best(
-                    candidates, sizes, on_existing_nodes(self._verifier.world, _at(candidates, sizes)), simulated(sizes)
+        with self._dropping_unrefined(candidates):
+            left = [
+                self._try_sizes(candidates, sizes, attempt(sizes))
+                for sizes in thresholds(self._most(candidates), attempt)
+            ]
+            if candidates in self._harmed and any(each.most > 1 for each in candidates):
+                left += (
+                    self._try_sizes(candidates, sizes, evaluated(sizes))
+                    for sizes in thresholds(self._most(candidates), evaluated)
                 )
+            if any(left) and self._may_win(candidates):
+                self._try_larger(candidates, min(filter(None, left)), evaluated, simulated)
+
+    @contextmanager
+    def _dropping_unrefined(self, candidates: Candidates) -> Iterator[None]:
+        """If the time runs out in the block, withdraw its remedy if that places only some pods.
+
+        For example, 22 new nodes place the first of three pods, and the time ends before 24 nodes are tried.
+        """
+        kinds = _kinds(candidates)
+        before = self._kept.get(kinds)
+        try:
+            yield
+        except OutOfTimeError:
+            if (kept := self._kept.get(kinds)) and kept.is_partial:
+                del self._kept[kinds]
+                self._kept |= {kinds: before} if before else {}
+            raise
+
+    def _try_larger(self, candidates: Candidates, left: int, evaluated: SizedAttempt, simulated: SizedAttempt) -> None:
+        """Record the *candidates* at the smallest sizes that place the most pods, if fewer than *left* stay pending."""
+        verifier = self._verifier
+        if max(most := self._most(candidates)) <= 1 or (fewest := simulated(most).left) >= left:
+            return
+        if not self._may_place_enough(candidates, evaluated, simulated):
+            return
+        guess = None
+        if verifier.workload.replicas and all(self._smallest[each].of_pod for each in candidates):
+            wanted = verifier.workload.lacking - fewest
+            guess = least_sizes(most, lambda sizes: verifier.may_fit(_at(candidates, sizes), wanted))
+        sizes = least_sizes(most, lambda sizes: simulated(sizes).left <= fewest, guess)
+        self._keep_if_best(
+            candidates, sizes, on_existing_nodes(verifier.world, _at(candidates, sizes)), simulated(sizes)
+        )
 
     def _may_place_enough(self, candidates: Candidates, evaluated: SizedAttempt, simulated: SizedAttempt) -> bool:
         """Return False if the *candidates* leave too many pods pending to beat the known remedies.
@@ -659,7 +729,6 @@ class _Search:
         return changes, outcome
 
     def _keep(self, candidates: Candidates, changes: Sequence[Change], outcome: Outcome, price: float) -> None:
-        kinds = tuple(sorted(each.kind for each in candidates))
         workload = self._verifier.workload
         applied, commands = with_memory_margin(changes, memory_of(self._verifier.world, changes, outcome.node))
         commands += commands_for(workload.members, applied, self._verifier.world.get, workload.replicas, self._owners)
@@ -677,14 +746,13 @@ class _Search:
             self._verifier.world.get("Pod", victim.metadata.namespace, victim.metadata.name) for victim in outcome.ended
         )
         ended = [*filter(None, gone), *deleted_pods(changes)]
-        self.best[kinds] = with_side_effects(remedy, workload.restarted_by(changes) or (), ended)
-        self._surcharged.discard(kinds)
-        self._partial.discard(kinds)
-        if outcome.left:
-            self._partial.add(kinds)
-        prices = self._options.prices
-        if outcome.left or any(each.costs.get(name, 0) * prices[name] for each in changes for name in SURCHARGES):
-            self._surcharged.add(kinds)
+        remedy = with_side_effects(remedy, workload.restarted_by(changes) or (), ended)
+        is_partial = outcome.left > 0
+        self._kept[_kinds(candidates)] = _Kept(remedy, is_partial, is_partial or self._has_surcharge(changes))
+
+
+def _kinds(candidates: Candidates) -> tuple[str, ...]:
+    return tuple(sorted(each.kind for each in candidates))
 
 
 def _at(candidates: Candidates, sizes: Sizes) -> list[Change]:

@@ -43,15 +43,23 @@ def thresholds(most: Sizes, attempt: SizedAttempt) -> Iterator[Sizes]:
         most = _with_size(most, others[0], needed - 1)
 
 
-def least_sizes(most: Sizes, is_enough: Callable[[Sizes], bool]) -> Sizes:
+def least_sizes(most: Sizes, is_enough: Callable[[Sizes], bool], guess: Sizes | None = None) -> Sizes:
     """Return the smallest sizes of a remedy's changes for which *is_enough* holds, by bisecting one after the other.
 
-    A size is the extent of a change, such as the number of added nodes. The starting sizes *most* must be enough.
+    A size is the extent of a change, such as the number of added nodes. The starting sizes *most* must be enough. A
+    right *guess* replaces the bisection of a size with two calls of *is_enough*.
     """
 
     def least(sizes: Sizes, index: int) -> Sizes:
-        size = bisect_left(range(sizes[index]), True, 1, key=lambda tried: is_enough(_with_size(sizes, index, tried)))
-        return _with_size(sizes, index, size)
+        def is_enough_at(size: int) -> bool:
+            return is_enough(_with_size(sizes, index, size))
+
+        lowest = 1
+        highest = sizes[index]
+        for size in (guess[index], guess[index] - 1) if guess else ():
+            if lowest <= size < highest:
+                lowest, highest = (lowest, size) if is_enough_at(size) else (size + 1, highest)
+        return _with_size(sizes, index, bisect_left(range(highest), True, lowest, key=is_enough_at))
 
     return reduce(least, range(len(most)), most)
 

@@ -5,7 +5,7 @@ whole workload is simulated until it reaches a steady state.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from math import inf
 
@@ -273,6 +273,33 @@ class Verifier:
             outcome = self._attempt(changes, with_competing_pods=True)
             self.was_overtaken |= not outcome.node
         return outcome
+
+    def may_fit(self, changes: Sequence[Change], count: int) -> bool:
+        """Guess whether *count* pods would get nodes after *changes* of their spec. Much faster than `at_rest`.
+
+        The guess ignores rollouts, quotas, preemption and competing pods.
+        """
+        dry_runs = self.dry_runs
+        pending = (*self.members, *self.workload.replicas)[:count]
+        with ExitStack() as placed:
+            for pod in (decoded(changed_pod(each, changes), Pod) for each in pending):
+                if self._is_late():
+                    raise OutOfTimeError
+                if not (node_name := dry_runs.attempt(pod, preempt=False).node_name):
+                    return False
+                bound = replace(pod, spec=replace(pod.spec, node_name=node_name))
+                placed.enter_context(dry_runs.suppose(added=[dry_runs.info(bound)]))
+        return True
+
+    def count_competitors(self, changes: Sequence[Change]) -> int:
+        """Count the competing pods that the *changes* may let start. Return 0 if the pod fails even without them."""
+        try:
+            if MOVE not in changes and not self._attempt(changes, with_competing_pods=False).node:
+                return 0
+            with self._trial(changes, with_competing_pods=False):
+                return len(self._affected([each for each in changes if each != MOVE], None))
+        except InputError:  # as in `attempt`
+            return 0
 
     def _attempt(self, changes: Sequence[Change], *, with_competing_pods: bool) -> Outcome:
         with self.changed(changes, with_competing_pods=with_competing_pods) as members:
