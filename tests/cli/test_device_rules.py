@@ -37,7 +37,8 @@ SELECTORS = {
 @pytest.mark.parametrize(("expression", "is_lacking"), SELECTORS.values(), ids=SELECTORS)
 def test_a_failed_selector_is_blamed_on_berth_only_if_it_may_be_valid(explained, expression, is_lacking):
     answer = explained(expression)
-    assert (LACKS in answer, "Correct the object" in answer) == (is_lacking, not is_lacking)
+    is_blamed_on_user = "Correct the object" in answer or "test with has()" in answer
+    assert (LACKS in answer, is_blamed_on_user) == (is_lacking, not is_lacking)
 
 
 RULES = {

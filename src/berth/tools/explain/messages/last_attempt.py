@@ -72,6 +72,7 @@ _RULES: Final = (
     _Rule(_FIT, _NO_NODES, "ask a cluster admin why the cluster has no nodes"),
     _Rule(_FIT, "Too many pods", "have a node added"),
     _Rule(_FIT, "Insufficient ", "lower the request, or have a node added"),
+    _Rule("VolumeBinding", "free storage", "request a smaller volume, or ask a cluster admin for more disk space"),
     _Rule("VolumeBinding", "volume node affinity|PersistentVolume's node affinity", "have a node added at its volume"),
     _Rule("VolumeBinding", "(?i)persistent ?volume|PVC|storageclass", "check its claims"),
     _Rule("VolumeZone", "volume zone", "have a node added in the zone of its volume"),

@@ -101,7 +101,7 @@ class Obstacle(msgspec.Struct, frozen=True):
         more: details that are shown after the cause and the remedy.
         node, is_settled, blames: as in `Finding`.
         last_allowed: the node with whose name *allowed* ends, if any, so that "which has" can follow.
-        quote: the part of the scheduler's message that *clause* contains.
+        quote: the part of the scheduler's message that *clause* contains or rewords.
         cordon_remark: the entry of *more* that only says that other nodes are cordoned.
         omits_nodes: *clause* does not name or count the rejected nodes, as in ``no node has 4 CPU free``.
         is_dedicated: a taint dedicates the nodes to other pods.
@@ -200,7 +200,7 @@ class Obstacles:
         if daemon_sets := awaited_daemon_sets(self._verdicts, status.plugin, rows, self._viewer):
             clause = f"{nodes} {nodes.verb('keeps', 'keep')} room for {daemon_sets}"
             return Obstacle(Because("plugin", subject=status.plugin), clause, advice, f"room for {daemon_sets}")
-        return Obstacle(Because("plugin", subject=status.plugin), clause, advice, quote="" if rare else status.message)
+        return Obstacle(Because("plugin", subject=status.plugin), clause, advice, quote=status.message)
 
     def exceeds(self, plugin: str, rows: Rows) -> bool:
         """Return True if the *plugin* would reject all these nodes even if they ran only their DaemonSets."""
