@@ -9,7 +9,7 @@ from testkit.live.manifests import a_node
 from berth.cli.main import main
 
 LACKS = "Berth lacks a feature"
-NO_DEVICES = "too few free devices"
+NO_DEVICES = "too few usable devices"
 
 
 @pytest.fixture

@@ -26,7 +26,7 @@ def test_a_pod_waits_until_the_rule_is_deleted(envtest_assets, tmp_path, request
         scene.create(a_taint_rule("broken", version, driver=DRIVER))
         scene.create(a_node("n"), a_device_class(), a_slice("n", "gpu-0"), a_device_claim("c"), a_pod_with("p", "c"))
         assert main(["explain", "p", "live", "-n", "default", f"--kubeconfig={scene.cluster.kubeconfig}", GATES]) == 0
-        assert "too few free devices" in capsys.readouterr().out
+        assert "too few usable devices" in capsys.readouterr().out
         main(["doctor", f"--kubeconfig={scene.cluster.kubeconfig}", GATES])
         report = capsys.readouterr().out
         assert "has no errors" in report

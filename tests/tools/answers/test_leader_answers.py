@@ -68,7 +68,9 @@ def test_the_leader_corrects_a_copys_answer_about_an_owner(monkeypatch):
     assert (kept, ask.call_count) == (TOLD, 1)
     ask.return_value = LeaderReply(NoLeaderError("it is busy"), Pod())
     assert leader_answers.with_leaders_causes(options(), found) == replace(
-        found, source="copy (without the leader: it is busy)"
+        found,
+        source="copy (without the leader: it is busy)",
+        notable_source="the API server (without the leader: it is busy)",
     )
 
 

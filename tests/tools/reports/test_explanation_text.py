@@ -82,7 +82,7 @@ def test_only_wide_output_has_retries_the_source_and_all_remedies() -> None:
 
 def test_the_source_is_shown_if_the_leader_did_not_answer() -> None:
     source = "the API server (without the leader: it is busy)"
-    found = replace(explained(six_nodes()), source=f"{source}; rules of 1.37, default configuration")
+    found = replace(explained(six_nodes()), source=f"{source}; rules of 1.37", notable_source=source)
     assert lines(found)[-1] == f"Source {source}"
 
 

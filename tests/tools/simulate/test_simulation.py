@@ -23,4 +23,4 @@ def test_nodes_that_are_too_small_for_their_pods_get_a_note() -> None:
 def test_pods_beyond_the_limit_of_explanations_are_still_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("berth.tools.explain.overview.MAX_EXPLAINED", 1)
     run = run_of("", a_node(cpu="1"), *(a_pod(f"p{cpu}", cpu=cpu) for cpu in "234"))
-    assert sorted(each.sentence[:12] for each in run.waiting) == ["It requests ", "Only the fir", "Only the fir"]
+    assert sorted(each.sentence[:12] for each in run.waiting) == ["It is not ex", "It is not ex", "It requests "]

@@ -20,7 +20,6 @@ from berth.tools.copies.options import CopyOptions
 from berth.tools.copies.reading import read_sources
 from berth.tools.explain.batch.queues import QUEUES_VERSION, Queues, describe_queues
 from berth.tools.explain.formatting import listed
-from berth.tools.explain.released_phrases import explains_missing_leader
 from berth.tools.reports.queues_text import queues_text
 from berth.tools.reports.terminal import encoded
 from berth.tools.sources.leader import NoLeaderError
@@ -58,7 +57,7 @@ async def _from_leader(options: CopyOptions) -> Queues:
 
 def _from_copy(options: CopyOptions, remark: str = "") -> Queues:
     snapshot = read_sources(options, lazy_running_pods=True)
-    source = snapshot.origin if explains_missing_leader(snapshot.origin) else snapshot.origin + remark
+    source = snapshot.without_leader(remark).origin
     world = world_with_quotas(options.rules, snapshot)
     dry_runs = world.scheduler.dry_runs()
     found = describe_queues(dry_runs, dry_runs.ranked_queues())

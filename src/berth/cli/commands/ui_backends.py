@@ -22,7 +22,6 @@ from berth.tools.answers.pod_arguments import one_pod
 from berth.tools.answers.pod_names import Named
 from berth.tools.copies.options import LIVE, CopyOptions
 from berth.tools.copies.reading import read_sources
-from berth.tools.explain.released_phrases import explains_missing_leader
 from berth.tools.remedies.search import SearchOptions
 from berth.tools.sources.leader import Leader, NoLeaderError
 from berth.tools.ui.documents import PageState, PodAnswer, pod_answer, pod_use
@@ -49,7 +48,7 @@ class CopySite:
         options = self._options
         is_live = options.sources == (LIVE,)
         answers = answers_on(options.rules, read_sources(options, with_metrics=True), self._search)
-        source = answers.source if explains_missing_leader(answers.source) else answers.source + self._remark
+        source = answers.source if answers.world.source.lacks_leader else answers.source + self._remark
         state = replace(page_state(answers), source=source)
         if not is_live and any(each.kind == FITS for each in state.causes):
             state = replace(state, simulate_command=self._simulate_command)

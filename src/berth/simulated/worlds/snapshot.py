@@ -68,6 +68,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         gates: the scheduler's feature gates.
         seed: the scheduler's seed for breaking ties.
         origin: a description of the sources, for messages.
+        lacks_leader: *origin* ends with the reason why an expected leader was not used.
         notes: caveats about the sources, for the user.
         gaps: sentences that say which objects of a live cluster are missing. *notes* report these too.
         places: each object's file and line, keyed by `title_of`.
@@ -116,7 +117,14 @@ class Snapshot(msgspec.Struct, frozen=True):
     leader: str = ""
     deployment: str = ""
     assumed_scheduler: AssumedScheduler = ""
+    lacks_leader: bool = False
     limits: InputLimits = DEFAULT_LIMITS
+
+    def without_leader(self, remark: str) -> Snapshot:
+        """Append to the origin a *remark* on why the leader was not used, unless it is empty or the origin has one."""
+        if not remark or self.lacks_leader:
+            return self
+        return msgspec.structs.replace(self, origin=self.origin + remark, lacks_leader=True)
 
     @property
     def has_unread_devices(self) -> bool:

@@ -87,22 +87,26 @@ class CopyAnswers:
         notes = [each for each in world.notes if world.source.version is None or not each.startswith(_GAP)]
         return [*notes, *network_notes(world.scheduler.dry_runs(), world.waiting())]
 
+    def _with_source[T: (Diagnosis, Overview)](self, found: T) -> T:
+        snapshot = self.world.source
+        return replace(found, source=self.source, notable_source=snapshot.origin if snapshot.lacks_leader else "")
+
     def about_one(self, named: Named) -> Explanation:
         return explanation_of(self.diagnosis_of(named))
 
     def diagnosis_of(self, named: Named) -> Diagnosis:
         """Run all steps for one pod, which may also be a placeholder or an evicted pod."""
         if placeholder := self.world.cluster.placeholders.get(PodKey(f"{named.namespace}/{named.name}")):
-            return replace(diagnose_placeholder(placeholder), source=self.source)
+            return self._with_source(diagnose_placeholder(placeholder))
         pod = self.world.pod(f"{named.namespace}/{named.name}")
         events = self._quotes.events
         victim = being_evicted(pod, events) if pod else past_evictions(self.world, named.namespace).get(named.name)
         if victim and not (pod and self._quotes.start_obstacle(pod)):
-            return replace(victim, source=self.source)
+            return self._with_source(victim)
         found = self.procedure.diagnose(one_pod(self.world, named))
         if self._show_cause and self.procedure.may_have_remedy(found):
             self._show_cause(explanation_of(found))
-        return replace(self._advised(found, self._search.time_s), source=self.source)
+        return self._with_source(self._advised(found, self._search.time_s))
 
     def play(self, names: Sequence[Named]) -> None:
         """Simulate the pods of new workloads together. The result is kept on the copy only if some of them wait."""
@@ -247,7 +251,7 @@ class CopyAnswers:
                 example = with_limits(example, TRIED_ALONE)
             causes.append(cause._replace(example=example))
         found = replace(overview_of(_merged(causes)), missing=tuple(missing), summary=self._summary)
-        return replace(found, source=self.source, limits=tuple(self._notes))
+        return self._with_source(replace(found, limits=tuple(self._notes)))
 
     def _with_first_remedies(self, examples: Sequence[Diagnosis], end_s: float) -> dict[str, Diagnosis]:
         """Find one remedy for each of many causes, before any search looks for the best. Omit causes that get none.

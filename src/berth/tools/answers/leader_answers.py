@@ -39,7 +39,6 @@ from berth.tools.explain.messages.restart_loops import may_be_restarting
 from berth.tools.explain.placement.rule_checks import INEFFECTIVE_RULE
 from berth.tools.explain.placement.unsuitable_node import with_unsuitable_node
 from berth.tools.explain.refusals import with_scale_up_refusal
-from berth.tools.explain.released_phrases import explains_missing_leader
 from berth.tools.explain.workloads.restarting_jobs import RestartingJobs
 from berth.tools.remedies.leader_remedies import for_own_workload
 from berth.tools.sources.leader import NoLeaderError, NotInstalledError
@@ -110,8 +109,10 @@ def with_leaders_causes(options: CopyOptions, found: Overview) -> Overview:
         copied = causes[index].example
         reply = ask_leader(options, Named("Pod", *copied.pod.split("/")))
         if isinstance(reported := reply.explanation, NoLeaderError):
-            remark = "" if explains_missing_leader(found.source) else reply.narrowed(options).leader.remark(reported)
-            return replace(found, causes=tuple(causes), source=found.source + remark)
+            remark = "" if found.notable_source else reply.narrowed(options).leader.remark(reported)
+            if remark:
+                found = replace(found, source=found.source + remark, notable_source=f"the API server{remark}")
+            break
         if reported.state in ("waiting", "fits") and not reported.is_untried and not agrees(copied, reported):
             limits = *reported.limits, f"This cause is from the leader {reply.leader_name}."
             causes[index] = replace(causes[index], example=replace(reported, quotes=copied.quotes, limits=limits))
@@ -162,10 +163,10 @@ def _from_lists(
         if is_foreign and (reported := _about_placeholders(options, named)):
             return reported
         snapshot = read_own_namespace(options.connection, named.namespace, named.name, Id(*named))
-        return on_copy(replace(snapshot, origin=snapshot.origin + reason))
+        return on_copy(snapshot.without_leader(reason))
     except InputError as error:
         raise type(error)(f"{error}{reason}") from error
-    return on_copy(replace(snapshot, origin=snapshot.origin + reason) if snapshot.leader else snapshot)
+    return on_copy(snapshot.without_leader(reason) if snapshot.leader else snapshot)
 
 
 def _about_placeholders(options: CopyOptions, named: Named) -> Diagnosis | None:

@@ -17,7 +17,6 @@ from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.copies.copy_configs import loadable_facts, watched_by_plugins
 from berth.tools.copies.installed_config import installed_facts
 from berth.tools.copies.options import LIVE, CopyOptions
-from berth.tools.explain.released_phrases import WITHOUT_LEADER
 from berth.tools.records.input_budget import InputBudget
 from berth.tools.records.lines import Header
 from berth.tools.records.recording_files import is_recording
@@ -119,7 +118,7 @@ async def _read_cluster(
     except TransportError as error:
         raise InputError(f"API server {session.server}: {error}") from error
     if facts.config is None:
-        return replace(listed, origin=listed.origin + facts.origin, notes=(*facts.notes, *listed.notes))
+        return replace(listed.without_leader(facts.origin), notes=(*facts.notes, *listed.notes))
     origin = f"{listed.origin}, for {facts.origin}"
     facts = replace(facts, events=listed.events, refused=listed.refused, skipped=listed.skipped, kueue=listed.kueue)
     facts = replace(facts, notes=(*facts.notes, *listed.notes), gaps=listed.gaps, running=listed.running)
@@ -135,12 +134,13 @@ async def _leaders_facts(options: CopyOptions, session: ApiSession) -> tuple[Sna
         header = await leader.read("/dump?only=header", Header)
     except NoLeaderError as error:
         facts, kinds = await _deployments_facts(options, session)
-        return replace(facts, origin=facts.origin + options.leader.remark(error)), kinds
+        return facts.without_leader(options.leader.remark(error)), kinds
     try:
         facts, kinds = loadable_facts(options.rules, scheduler_facts(header, leader.name))
     except ConfigError as error:
         reason = " ".join(str(error).split())
-        return Snapshot(origin=f" ({WITHOUT_LEADER}'s configuration, which may need --plugin-dir: {reason})"), ()
+        remark = f" (without the leader's configuration, which may need --plugin-dir: {reason})"
+        return Snapshot().without_leader(remark), ()
     return replace(facts, leader=facts.origin), kinds
 
 

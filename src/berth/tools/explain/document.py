@@ -234,6 +234,7 @@ class PodFacts(Part, frozen=True, kw_only=True):
         routine_limits: the entries of *limits* that apply to most pods in this situation.
         is_untried: the leader has made no dry run, because the pod's spec is too large.
         source: where the cluster's state was read from.
+        notable_source: a short form of *source*, if that says why an expected leader was not used.
         quotes: sentences that quote autoscalers, provisioners and kubelets.
         finding: None if nothing blocks the pod.
     """
@@ -256,6 +257,7 @@ class PodFacts(Part, frozen=True, kw_only=True):
     routine_limits: tuple[str, ...] = ()
     is_untried: bool = False
     source: str = ""
+    notable_source: str = ""
     quotes: tuple[str, ...] = ()
     quota: QuotaPlace | None = None
     finding: Finding | None = None
@@ -344,6 +346,7 @@ class Overview(Part, frozen=True):
         missing: the workloads that lack pods.
         summary: a caveat from *limits* that must be read before the causes, if any.
         restarting: the workloads that the command names, if their containers keep restarting.
+        notable_source: as in `PodFacts`.
     """
 
     version: int
@@ -353,6 +356,7 @@ class Overview(Part, frozen=True):
     missing: tuple[MissingPods, ...] = ()
     summary: str = ""
     restarting: tuple[RestartingJob, ...] = ()
+    notable_source: str = ""
 
 
 type ShowCause = Callable[[Explanation | Overview], None]

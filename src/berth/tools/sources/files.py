@@ -98,6 +98,7 @@ def joined(
         events=list(map(with_current_messages, _events_of(sources))),
         now_s=_time_of_newest(sources),
         origin=", ".join(each.origin for each in sources),
+        lacks_leader=any(each.lacks_leader for each in sources),
         notes=tuple(dict.fromkeys(notes)),
         gaps=tuple(gap for each in sources for gap in each.gaps),
         places={title: place for each in sources for title, place in each.places.items()},

@@ -4,7 +4,6 @@ import msgspec
 
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.kube.session import ApiSession
-from berth.tools.explain.released_phrases import WITHOUT_LEADER
 from berth.tools.sources.leader import SYSTEM, Leader, NoLeaderError, NotInstalledError, find_leader
 
 
@@ -37,4 +36,4 @@ class LeaderChoice(msgspec.Struct, frozen=True):
         """Return the remark "(without the leader: ...)" for a source's name, or nothing if no leader is expected."""
         is_expected = self.namespace != SYSTEM or self.scheduler_name not in ("", DEFAULT_SCHEDULER_NAME)
         is_usual = self.is_off or (isinstance(error, NotInstalledError) and not is_expected)
-        return "" if is_usual else f" ({WITHOUT_LEADER}: {error})"
+        return "" if is_usual else f" (without the leader: {error})"

@@ -599,10 +599,8 @@ class Obstacles:
         wanted = f"its claim {names}" if names else "its extended resources"
         because = Because("devices", subject=names.strip('"'))
         if self.exceeds(DEVICES, rows):
-            clause = f"{nodes} {nodes.verb('has', 'have')} too few devices that match {wanted}, free or in use"
-            advice = (
-                "check that the DRA driver publishes such devices in ResourceSlices, or request fewer or other devices"
-            )
+            clause = f"even when empty, {nodes} {nodes.verb('has', 'have')} too few usable devices that match {wanted}"
+            advice = "request fewer or other devices, or check that the DRA driver publishes them without a taint"
             return Obstacle(replace(because, exceeds_nodes=True), clause, advice)
         clause = f"{nodes} {nodes.verb('has', 'have')} too few free devices that match {wanted}"
         return Obstacle(because, clause, "free or add such devices, or request other devices")
