@@ -19,7 +19,6 @@ from berth.core.cluster.stores.kinds import POD_DISRUPTION_BUDGET
 from berth.core.cluster.table.node_view import NodeView
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.preemption.dry_run import NO_VICTIMS, DryRun
-from berth.core.framework.preemption.pods_by_priority import started_us
 from berth.core.framework.run import run_post_filter, run_pre_filter
 from berth.core.framework.status import Status, error
 from berth.core.plugins.default_preemption import DefaultPreemption
@@ -94,7 +93,7 @@ def on_one_node(finder: NodeFinder, world: PreemptionCase, row: int) -> tuple[li
     """The victims and the number of violated budgets, or the reason why evictions do not help."""
     there = sorted(
         (pod for pod in world.cluster.table.pods(row).values() if pod.priority < world.pod.priority),
-        key=lambda pod: (-pod.priority, started_us(pod), pod.key),
+        key=lambda pod: (-pod.priority, pod.started_us, pod.key),
     )
     if status := rejection(finder, world, row, there) if there else NO_VICTIMS:
         return status

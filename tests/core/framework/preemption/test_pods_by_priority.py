@@ -9,8 +9,9 @@ from msgspec.structs import replace
 from testkit.builders.objects import a_cluster, rows_of
 from testkit.effort import cases
 
+from berth.core.cluster.pods import NOT_STARTED
 from berth.core.cluster.reservations.victim_policy import Preemptor, PriorityPolicy
-from berth.core.framework.preemption.pods_by_priority import NOT_STARTED, Ranking, started_us
+from berth.core.framework.preemption.pods_by_priority import Ranking
 from berth.testing.builders import a_node, a_pod
 
 NAMES = ("n1", "n2", "n3")
@@ -53,10 +54,10 @@ def test_priority_comes_first_then_the_earlier_start_then_the_name() -> None:
 
 def test_start_times_are_microseconds_and_unstarted_pods_come_last() -> None:
     cluster = a_cluster()
-    assert started_us(cluster.info(a_pod(status={"start_time": "1970-01-01T00:00:01.000002Z"}))) == 1_000_002
-    assert started_us(cluster.info(a_pod(status={"start_time": "1970-01-01T01:00:00+01:00"}))) == 0
-    assert started_us(cluster.info(a_pod())) == NOT_STARTED
-    assert started_us(cluster.info(a_pod(status={"start_time": "0000-01-01T00:00:00Z"}))) < 0
+    assert cluster.info(a_pod(status={"start_time": "1970-01-01T00:00:01.000002Z"})).started_us == 1_000_002
+    assert cluster.info(a_pod(status={"start_time": "1970-01-01T01:00:00+01:00"})).started_us == 0
+    assert cluster.info(a_pod()).started_us == NOT_STARTED
+    assert cluster.info(a_pod(status={"start_time": "0000-01-01T00:00:00Z"})).started_us < 0
 
 
 @given(seed=st.integers(0, 2**32 - 1))

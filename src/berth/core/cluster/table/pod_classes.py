@@ -62,6 +62,8 @@ class PodClasses:
         Return the new numbers, and one sample pod per class. If *lazy*, the samples are valid only until a class is
         released.
         """
+        if not len(numbers):
+            return numbers, []
         used = np.zeros(len(self.samples), dtype=np.bool_)
         used[numbers] = True
         samples = compress(self.samples, used.tobytes())

@@ -163,15 +163,26 @@ class Evaluator:
         key = self._failure_key(pod, policy_key)
         message = None if ranks and ranks.last_resorts else statuses.cached_message(key)
         if message is None:
-            found = self._try(state, pod, statuses, ranks or self.rank_victims(state, pod))
+            found = self._rejections(state, pod, statuses, ranks or self.rank_victims(state, pod))
             if isinstance(found, PostFilterResult):
                 return found
-            if errors := self._errors(found):
-                preemption.no_candidate(pod)
-                return _failed(error(errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]"))
-            message = self._reasons(pod, statuses, [*found.rejected, (NO_VICTIMS, found.candidates)])
+            message = self._reasons(pod, statuses, found)
             statuses.cache_message(key, message)
         return self._no_candidate(pod, message, explains=len(rows) > 0)
+
+    def _rejections(
+        self, state: CycleState, pod: PodInfo, statuses: NodeStatuses, ranks: VictimRanks
+    ) -> PostFilterResult | list[tuple[Status, Indices]]:
+        """Search for victims. Return the PostFilter result or, if no node is a candidate, the nodes by their reason."""
+        if ranks.rules is None and not ranks.may_evict.any():
+            return [(NO_VICTIMS, statuses.unschedulable_rows())]
+        found = self._try(state, pod, statuses, ranks)
+        if isinstance(found, PostFilterResult):
+            return found
+        if errors := self._errors(found):
+            preemption.no_candidate(pod)
+            return _failed(error(errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]"))
+        return [*found.rejected, (NO_VICTIMS, found.candidates)]
 
     def _try(
         self, state: CycleState, pod: PodInfo, statuses: NodeStatuses, ranks: VictimRanks

@@ -160,6 +160,8 @@ class GroupEvaluator:
     def _best(self, group: UnfitGroup, ranks: VictimRanks, terminating: Sequence[PodInfo]) -> VictimPlan | Status:
         if (rules := ranks.rules) is None:
             return self._search(group, ranks, terminating, None)
+        if not ranks.may_evict.any() and not rules.shortfall(()):  # a `VictimChoice` would count the pods of every PDB
+            return self._without_victims()
         budgets = Budgets(self._handle)
         choice = VictimChoice(
             self._cluster, self._ranking, ranks, rules, budgets, frozenset(group.leaves), group.protected
@@ -183,11 +185,14 @@ class GroupEvaluator:
         cluster = self._cluster
         units = victim_units(cluster, self._ranking, ranks, frozenset(group.leaves), protected=group.protected)
         if not len(units.ranked.pods):
-            rejection = unresolvable if self._handle.behaviours.group_without_victims_is_unresolvable else unschedulable
-            return rejection(_NO_VICTIMS)
+            return self._without_victims()
         rows = map(cluster.table.row_of, (*group.nominated.values(), *(pod.pod.spec.node_name for pod in terminating)))
         preferred = (row for row in rows if row is not None)
         return VictimSearch(cluster, group, units, Budgets(self._handle), preferred, choice).search()
+
+    def _without_victims(self) -> Status:
+        rejection = unresolvable if self._handle.behaviours.group_without_victims_is_unresolvable else unschedulable
+        return rejection(_NO_VICTIMS)
 
 
 def _found(plan: Proposal, victims: tuple[PodInfo, ...]) -> GroupPostFilterResult:

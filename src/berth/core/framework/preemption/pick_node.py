@@ -22,11 +22,11 @@ from typing import Final
 import numpy as np
 
 from berth.core.cluster.columns import Amounts, Indices, Rows
+from berth.core.cluster.pods import NOT_STARTED
 from berth.core.cluster.reservations.victim_policy import LEAVING_RANK, VictimRanks
 from berth.core.config.plugin_args import DefaultPreemptionArgs
 from berth.core.framework.interface import Victims
 from berth.core.framework.preemption.dry_run import DryRun
-from berth.core.framework.preemption.pods_by_priority import NOT_STARTED, started_us
 
 RANK_OFFSET: Final = 2**31  # makes every victim raise the sum, even one of negative rank
 _PROMISING_NODES: Final = 16  # enough for a choice, and each may cost a millisecond
@@ -92,7 +92,7 @@ def losses_of(found: DryRun) -> tuple[Amounts, ...]:
 
 def pick_reviewed(candidates: Mapping[str, Victims], ranks: Amounts) -> str:
     """Pick among the nodes and victims that extenders have chosen. *ranks* are those of all victims, in their order."""
-    victims = [(node, started_us(pod)) for node, each in enumerate(candidates.values()) for pod in each.pods]
+    victims = [(node, pod.started_us) for node, each in enumerate(candidates.values()) for pod in each.pods]
     nodes, starts_us = np.array(victims, dtype=np.int64).T
     violations = np.array([each.violations for each in candidates.values()], dtype=np.int64)
     losses = _losses(violations, np.zeros_like(violations), nodes, ranks, starts_us, np.ones_like(ranks))

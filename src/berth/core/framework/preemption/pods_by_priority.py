@@ -12,8 +12,6 @@ Source: k8s pkg/scheduler/util/utils.go, ``MoreImportantPod``.
 
 from collections import deque
 from collections.abc import Callable, Collection, Iterator, Sequence
-from datetime import datetime
-from functools import lru_cache
 from itertools import repeat
 from typing import Final
 
@@ -29,9 +27,6 @@ from berth.core.cluster.table.node_view import MovablePods
 from berth.core.cluster.table.nodes import NodeTable
 from berth.core.cluster.table.pod_classes import PodClassesInFamilies
 from berth.core.framework.must_wait import Progress, Unfinished
-
-NOT_STARTED: Final = 2**62
-"""The start time of a pod that has not started. It is later than any real one."""
 
 _NO_POD: Final = 2**63 - 1  # the priority of unused cells
 _PODS_PER_CYCLE: Final = 1500  # sorting takes up to 10 µs per pod, and other pods should not wait above 15 ms
@@ -205,7 +200,7 @@ class Ranking:
         self._pods[row] = tuple(pods)
         self._priorities[row, :count] = [pod.priority for pod in pods]
         self._priorities[row, count:] = _NO_POD
-        self._starts_us[row, :count] = [started_us(pod) for pod in pods]
+        self._starts_us[row, :count] = [pod.started_us for pod in pods]
         self._numbers[row, :count] = classes
         for values, read in zip(self._facts, self._read_facts, strict=True):
             values[row, :count] = [read(pod) for pod in pods]
@@ -232,24 +227,8 @@ class Ranking:
 
 
 def _importance(pod: PodInfo) -> tuple[int, int, str]:
-    return -pod.priority, started_us(pod), pod.key
+    return -pod.priority, pod.started_us, pod.key
 
 
 def _importance_by_uid(pod: PodInfo) -> tuple[int, int, str]:
-    return -pod.priority, started_us(pod), pod.uid
-
-
-def started_us(pod: PodInfo) -> int:
-    """Return the start time of *pod* since 1970, or `NOT_STARTED`."""
-    text = pod.pod.status.start_time
-    return _time_us(text) if text else NOT_STARTED
-
-
-@lru_cache(maxsize=4096)  # start times have whole seconds, so many pods share one
-def _time_us(text: str) -> int:
-    try:
-        moment = datetime.fromisoformat(text)
-    except ValueError:  # the API server accepts the year 0
-        return -NOT_STARTED
-    whole = int(moment.replace(microsecond=0).timestamp())
-    return whole * 1_000_000 + moment.microsecond
+    return -pod.priority, pod.started_us, pod.uid

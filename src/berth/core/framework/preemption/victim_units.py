@@ -26,11 +26,11 @@ from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.group_kinds import POD_GROUP_V1ALPHA2
 from berth.core.cluster.jobs.group_specs import Form
 from berth.core.cluster.jobs.groups import Groups
-from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.pods import NOT_STARTED, PodInfo
 from berth.core.cluster.reservations.victim_policy import PlacedPods, Preemptor, VictimRanks, VictimRules
 from berth.core.framework.interface import NodeStatuses, WhatIfFilters
 from berth.core.framework.preemption.dry_run import Budgets, DryRun, remove_all, select_victims
-from berth.core.framework.preemption.pods_by_priority import NOT_STARTED, RankedPods, Ranking
+from berth.core.framework.preemption.pods_by_priority import RankedPods, Ranking
 
 _NONE: Final = -1
 
