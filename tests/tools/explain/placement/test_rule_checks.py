@@ -45,6 +45,11 @@ def prefers(key, value):
     return {"affinity": {"nodeAffinity": {PREFERRED: [{"weight": 1, "preference": term(key, value)}]}}}
 
 
+def ranks(**weights):
+    terms = [{"weight": weight, "preference": term("disk", disk)} for disk, weight in weights.items()]
+    return {"affinity": {"nodeAffinity": {PREFERRED: terms}}}
+
+
 def any_of(*terms):
     return {"affinity": {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": list(terms)}}}}
 
@@ -146,6 +151,7 @@ FOUND = {
         "does not match disk=ssd",
         "make the node affinity required",
     ),
+    "only the second choice is met": (DISKS, "a", ranks(hdd=1, ssd=50), "not match disk=ssd", "make the node affinity"),
     "a preferred label is misspelt": (
         DISKS,
         "a",
@@ -218,6 +224,8 @@ ORDINARY = {
     "affinity to a pod on its node": ([*PLAIN, CACHE], "b", pod_rule("podAffinity", {"app": "cache"})),
     "a preference for spot nodes, of which none exists": (DISKS, "a", prefers("capacity", "spot")),
     "a preference that is met": (DISKS, "b", prefers("disk", "ssd")),
+    "one of two equal preferences": (DISKS, "a", ranks(hdd=9, ssd=9)),
+    "every taint, for a network operator": (CONTROL_PLANE, "a", {**EVERY_TAINT, "hostNetwork": True}),
     "real alternatives": (DISKS, "a", any_of(term("disk", "hdd"), term("disk", "ssd"))),
     "a toleration of spot nodes": (
         tainted("kubernetes.azure.com/scalesetpriority", "spot"),
@@ -277,6 +285,11 @@ def test_an_edit_that_leaves_replicas_pending_is_not_verified():
     found = answer(running(PLAIN[:2], "aaab", anti_affinity({"name": "web"}, is_required=True)))
     assert (found.remedies, found.finding.is_tried) == ((), False)
     assert found.search_caveats == "In a simulation, the edit of the pod left a pod pending."
+
+
+def test_a_node_without_the_topology_key_is_named():
+    found = answer(running([node("a"), node("b", {ZONE: "x"})], "aa", anti_affinity(WEB, ZONE, is_required=True)))
+    assert f"that node lacks the label {ZONE}" in found.cause
 
 
 def test_a_full_node_is_named_instead_of_an_edit():

@@ -89,3 +89,9 @@ def test_the_node_is_not_blamed_without_evidence(nodes, places, status):
     found = answer(running(nodes, places, status=status))
     assert "its node has" not in found.summary
     assert found.remedies == ()
+
+
+@pytest.mark.parametrize("last_state", ["gone", {"terminated": [1]}])
+def test_a_malformed_status_is_not_read(last_state):
+    status = {"phase": "Running", "containerStatuses": [{"name": "main", "lastState": last_state}]}
+    assert answer(running(PROCESSORS, "ab", status=status)).finding is None

@@ -23,19 +23,20 @@ _RESTARTS_BETWEEN_BACKOFFS: Final = 5  # healthy workers may restart a few times
 _BACKOFF_REASONS: Final = ("CrashLoopBackOff", "RunContainerError")
 
 
-class _State(ApiStruct, frozen=True):
+class ContainerState(ApiStruct, frozen=True):
     """The fields of a waiting, a running and a terminated container."""
 
     reason: str = ""
+    message: str = ""
     exit_code: int | None = None
     started_at: str = ""
     finished_at: str = ""
 
 
 class _States(ApiStruct, frozen=True):
-    waiting: _State | None = None
-    running: _State | None = None
-    terminated: _State | None = None
+    waiting: ContainerState | None = None
+    running: ContainerState | None = None
+    terminated: ContainerState | None = None
 
 
 class _ContainerStatus(ApiStruct, frozen=True):
@@ -62,10 +63,7 @@ def restarting_container(pod: Pod, manifest: JsonObject, now_s: float) -> Restar
     """Return the pod's first container that keeps restarting, or None. Init containers come first."""
     if not may_be_restarting(pod, now_s):
         return None
-    try:
-        status = msgspec.convert(without_nulls(section(manifest, "status")), _PodStatus)
-    except msgspec.ValidationError:  # a file may have any value in the fields that scheduling does not read
-        return None
+    status = _status_in(manifest)
     always_restarted = {each.name for each in pod.spec.init_containers if each.is_sidecar}
     if (section(manifest, "spec").get("restartPolicy") or "Always") == "Always":
         always_restarted.update(each.name for each in pod.spec.containers)
@@ -73,7 +71,7 @@ def restarting_container(pod: Pod, manifest: JsonObject, now_s: float) -> Restar
         end = each.state.terminated
         has_completed = end and not end.exit_code and each.name not in always_restarted
         if not has_completed and _keeps_restarting(each, now_s):
-            last_end = end or each.last_state.terminated or _State()
+            last_end = end or each.last_state.terminated or ContainerState()
             return RestartingContainer(
                 pod=pod.metadata.name,
                 container=each.name,
@@ -83,6 +81,21 @@ def restarting_container(pod: Pod, manifest: JsonObject, now_s: float) -> Restar
                 reason=last_end.reason,
             )
     return None
+
+
+def stopped_states(manifest: JsonObject) -> list[ContainerState]:
+    """Return the present and the last state of each of a pod's containers, if it is waiting or terminated."""
+    status = _status_in(manifest)
+    containers = (*status.init_container_statuses, *status.container_statuses)
+    states = (states for each in containers for states in (each.state, each.last_state))
+    return [state for each in states for state in (each.waiting, each.terminated) if state]
+
+
+def _status_in(manifest: JsonObject) -> _PodStatus:
+    try:
+        return msgspec.convert(without_nulls(section(manifest, "status")), _PodStatus)
+    except msgspec.ValidationError:  # a file may have any value in the fields that scheduling does not read
+        return _PodStatus()
 
 
 def _keeps_restarting(status: _ContainerStatus, now_s: float) -> bool:
@@ -97,6 +110,6 @@ def _keeps_restarting(status: _ContainerStatus, now_s: float) -> bool:
     return all(abs(_length_s(each, now_s)) < _STABLE_S for each in (current_run, previous_run))
 
 
-def _length_s(run: _State, now_s: float) -> float:
+def _length_s(run: ContainerState, now_s: float) -> float:
     started_s = seconds_of(run.started_at, 0.0)  # a container that could not start has the start time 1970
     return seconds_of(run.finished_at, now_s) - started_s if started_s else 0.0

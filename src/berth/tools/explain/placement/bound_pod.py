@@ -1,14 +1,14 @@
 """`BoundPod`: the facts about a pod, its node and its replicas that the checks share. Each is computed on first use."""
 
 from collections.abc import Callable, Collection
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Final, NamedTuple
 
 import numpy as np
 
 from berth.api.json_objects import JsonObject
 from berth.api.meta import Labels
-from berth.api.node import Node, Taint
+from berth.api.node import Node, NodeSpec, Taint
 from berth.api.pod import Pod
 from berth.api.selectors import INDEX_LABELS, LabelSelector, compile_label_selector
 from berth.api.tolerations import CORDON, DO_NOT_SCHEDULE
@@ -87,8 +87,10 @@ class BoundPod:
     @cached_property
     def allowed_nodes(self) -> list[Node]:
         """The nodes that the pod's node selector, required node affinity and tolerations allow, even if full."""
-        matching = filter(self.info.required_node_affinity.matches, self.nodes)
-        return [each for each in matching if all(map(self.info.tolerations.cover, repelling_taints(each)))]
+        affinity = self.info.required_node_affinity
+        matching = filter(affinity.matches, self.nodes) if affinity.labels or affinity.selector else self.nodes
+        tolerates = cache(lambda spec: all(map(self.info.tolerations.cover, repelling_taints(spec))))
+        return [each for each in matching if tolerates(each.spec)]
 
     @cached_property
     def own_labels(self) -> Labels:
@@ -147,10 +149,10 @@ def selects(selection: PodSelection, pod: Pod) -> bool:
     return selection.selects(meta.namespace, meta.labels, terminating=bool(meta.deletion_timestamp))
 
 
-def repelling_taints(node: Node) -> list[Taint]:
-    """Return the taints that keep new pods off the node, including that of a cordon."""
-    taints = [each for each in node.spec.taints if each.effect in DO_NOT_SCHEDULE and each.key != CORDON.key]
-    return [*taints, CORDON] if node.spec.unschedulable else taints
+def repelling_taints(spec: NodeSpec) -> list[Taint]:
+    """Return the taints that keep new pods off a node, including that of a cordon."""
+    taints = [each for each in spec.taints if each.effect in DO_NOT_SCHEDULE and each.key != CORDON.key]
+    return [*taints, CORDON] if spec.unschedulable else taints
 
 
 def _workload(pod: Pod) -> str:

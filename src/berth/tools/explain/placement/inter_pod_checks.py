@@ -33,16 +33,16 @@ _TEMPLATE_HASH: Final = REVISION_LABELS[0]
 
 
 def unusable_topology_key(bound: BoundPod, rule: InterPodRule) -> Iterator[Misplacement]:
-    """Find a topology key that no node has, or whose value is the same on all nodes."""
-    if bound.node is None or rule.key == HOSTNAME:
+    """Find a topology key that none of the pod's nodes has, or whose value is the same on all of them."""
+    if bound.node is None or rule.key == HOSTNAME or len(bound.nodes) == 1:
         return
-    values = {each.metadata.labels.get(rule.key) for each in bound.nodes}
-    if len(values) > 1 or len(bound.nodes) == 1:
-        return
+    values = {each.metadata.labels.get(rule.key) for each in (bound.node, *bound.allowed_nodes)}
     is_missing = values == {None}
-    if not is_missing and rule.is_required and rule.kind == "anti-affinity":
-        return  # this rule has an effect: it allows only one pod
-    fault = "no node has the label" if is_missing else "all nodes have the same value of"
+    allows_one_pod = not is_missing and rule.is_required and rule.kind == "anti-affinity"
+    if len(values) > 1 or allows_one_pod or (rule.kind == "affinity" and not is_missing):
+        return
+    scope = "" if len(bound.allowed_nodes) == len(bound.nodes) else " that it may use"
+    fault = f"no node{scope} has the label" if is_missing else f"all nodes{scope} have the same value of"
     clause = f"its {rule.title} has no effect, because {fault} {rule.key}"
     similar = (each for each in bound.node.metadata.labels if is_missing and is_key_typo(rule.key, each))
     key = next(similar, HOSTNAME)
@@ -54,6 +54,15 @@ def unusable_topology_key(bound: BoundPod, rule: InterPodRule) -> Iterator[Mispl
         yield _crowded(bound, rule, crowded, clause, _strengthened(bound, rule, key, edit))
     else:
         yield _note(rule, clause)
+
+
+def node_without_topology_key(bound: BoundPod, rule: InterPodRule) -> Iterator[Misplacement]:
+    """Find replicas that share a node which lacks the topology key, and so belongs to no domain."""
+    if bound.node is None or not bound.viewer.sees_nodes or rule.key in bound.node.metadata.labels:
+        return
+    if rule.kind != "affinity" and (crowded := crowding(bound, bound.replicas, HOSTNAME, rule.max_skew)):
+        clause = f"its {rule.title} has no effect there, because that node lacks the label {rule.key}"
+        yield _crowded(bound, rule, crowded, clause)._replace(advice="label that node, and then delete the pod")
 
 
 def selector_without_replicas(bound: BoundPod, rule: InterPodRule) -> Iterator[Misplacement]:

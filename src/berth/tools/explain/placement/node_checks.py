@@ -13,7 +13,7 @@ from berth.api.node import Node, Taint
 from berth.api.node_selectors import Term, compile_term, is_empty_term
 from berth.api.pod import Toleration
 from berth.api.temporary_taints import is_temporary_taint
-from berth.api.tolerations import CORDON, NO_SCHEDULE, Tolerations
+from berth.api.tolerations import CORDON, DO_NOT_SCHEDULE, NO_SCHEDULE, Tolerations
 from berth.core.cluster.reservations.preemptions import SYSTEM_CRITICAL
 from berth.tools.explain.facts.taints import CONTROL_PLANE_TAINTS
 from berth.tools.explain.formatting import listed, requirement_text, taint_text
@@ -33,6 +33,7 @@ _AFFINITY: Final = "nodeAffinity"
 _TOLERATIONS: Final = "tolerations"
 _TERMS: Final[FieldPath] = ("affinity", _AFFINITY, REQUIRED, "nodeSelectorTerms")
 _MOST_TERMS: Final = 8  # each is compared with all nodes, and more would stall the leader
+_MOST_NODES: Final = 300  # whose labels are compared with a misspelt one, for the same reason
 _PLATFORM_KEYS: Final = ("os", "arch")
 # Charts and admission plugins tolerate these taints to allow further nodes, and not to ask for them.
 _ONLY_ALLOWING: Final = re.compile(
@@ -63,7 +64,7 @@ def untolerated_taint(bound: BoundPod) -> Iterator[Misplacement]:
     """Find a lasting taint of the pod's node that the pod does not tolerate."""
     if bound.node is None or not bound.viewer.sees_nodes or _belongs_to_node(bound):
         return
-    lasting = (each for each in repelling_taints(bound.node) if not is_temporary_taint(each.key))
+    lasting = (each for each in repelling_taints(bound.node.spec) if not is_temporary_taint(each.key))
     untolerated = (each for each in lasting if each.effect == NO_SCHEDULE and not bound.info.tolerations.cover(each))
     if taint := next(untolerated, None):
         yield Misplacement(
@@ -77,23 +78,28 @@ def untolerated_taint(bound: BoundPod) -> Iterator[Misplacement]:
 
 
 def toleration_of_every_taint(bound: BoundPod) -> Iterator[Misplacement]:
-    """Find a toleration without a key that lets an ordinary pod use a node which is closed to others."""
+    """Find a toleration that lets the pod use a closed node. For the cluster's own components, that is only a note."""
+    pod = bound.pod
+    is_system = pod.priority >= SYSTEM_CRITICAL or pod.spec.host_network or pod.metadata.namespace == "kube-system"
+    if found := blanket_toleration(bound):
+        yield Misplacement(found.subject, f"it {found.symptom}: {found.clause}") if is_system else found
+
+
+def blanket_toleration(bound: BoundPod) -> Misplacement | None:
+    """Describe a toleration without a key, if the pod needs it for its node, and other nodes would do without it."""
     tolerations = bound.pod.spec.tolerations
-    is_exempt = _belongs_to_node(bound) or bound.pod.priority >= SYSTEM_CRITICAL
-    if bound.node is None or not bound.viewer.sees_nodes or is_exempt or not any(map(_is_blanket, tolerations)):
-        return
+    indexes = [index for index, each in enumerate(tolerations) if _is_blanket(each)]
+    if not indexes or bound.node is None or not bound.viewer.sees_nodes or _belongs_to_node(bound):
+        return None
     specific = Tolerations(each for each in tolerations if not _is_blanket(each))
-    lasting = (each for each in repelling_taints(bound.node) if each == CORDON or not is_temporary_taint(each.key))
+    lasting = (each for each in repelling_taints(bound.node.spec) if each == CORDON or not is_temporary_taint(each.key))
     taint = next((each for each in lasting if bound.info.tolerations.cover(each) and not specific.cover(each)), None)
-    if taint and any(all(map(specific.cover, repelling_taints(each))) for each in bound.allowed_nodes):
-        removals: dict[FieldPath, None] = {
-            (_TOLERATIONS, index): None
-            for index in reversed(range(len(tolerations)))
-            if _is_blanket(tolerations[index])
-        }
-        edit = SpecEdit("toleration", "remove the toleration of every taint, unless the pod should run there", removals)
-        clause = "it has a toleration without a key, which tolerates every taint"
-        yield Misplacement(_TOLERATIONS, clause, f"is on {_closed_node_text(bound, taint)}", "taints", edits=(edit,))
+    if taint is None or not any(all(map(specific.cover, repelling_taints(each.spec))) for each in bound.allowed_nodes):
+        return None
+    text = "remove the toleration of every taint, unless the pod should run there"
+    edit = SpecEdit("toleration", text, {(_TOLERATIONS, index): None for index in reversed(indexes)})
+    clause = "it has a toleration without a key, which tolerates every taint"
+    return Misplacement(_TOLERATIONS, clause, f"is on {_closed_node_text(bound, taint)}", "taints", edits=(edit,))
 
 
 def _is_blanket(toleration: Toleration) -> bool:
@@ -117,8 +123,10 @@ def toleration_without_selector(bound: BoundPod) -> Iterator[Misplacement]:
     if not named or bound.node is None or not bound.viewer.sees_nodes or _belongs_to_node(bound) or _steers(bound):
         return
     tolerations = Tolerations(named)
-    taints = {taint for node in bound.allowed_nodes for taint in repelling_taints(node) if tolerations.cover(taint)}
-    dedicating = {each for each in taints if not _ONLY_ALLOWING.search(taint_text(each))}
+    taints = set(filter(tolerations.cover, {taint for node in bound.allowed_nodes for taint in node.spec.taints}))
+    dedicating = {
+        each for each in taints if each.effect in DO_NOT_SCHEDULE and not _ONLY_ALLOWING.search(taint_text(each))
+    }
     if len(set(map(taint_text, dedicating))) != 1 or not taints.isdisjoint(bound.node.spec.taints):
         return
     taint = min(dedicating, key=lambda each: each.effect)
@@ -173,24 +181,25 @@ def alternative_terms(bound: BoundPod) -> Iterator[Misplacement]:
 
 
 def unmet_preference(bound: BoundPod) -> Iterator[Misplacement]:
-    """Find a preferred node affinity of which the pod's node matches no term."""
+    """Find a term of preferred node affinity that outweighs all terms which the pod's node matches."""
     preferences = _preferences(bound)
-    if bound.node is None or not 0 < len(preferences) <= _MOST_TERMS or _belongs_to_node(bound):
+    if bound.node is None or len(preferences) > _MOST_TERMS or _belongs_to_node(bound):
         return
     terms = [compile_term(each.preference, "") for each in preferences]
-    if any(_matches(each, bound.node) for each in terms):
-        return
-    for index in sorted(range(len(terms)), key=lambda index: -preferences[index].weight):
+    own_weight = sum(each.weight for each, term in zip(preferences, terms, strict=True) if _matches(term, bound.node))
+    heavier = [index for index, each in enumerate(preferences) if each.weight > own_weight]
+    heavier.sort(key=lambda index: -preferences[index].weight)
+    for index in heavier:
         if wanted := {each.metadata.name for each in bound.nodes if _matches(terms[index], each)}:
             found = _unpreferred(bound, terms[index], "its node affinity is only preferred")
             yield bound.why_not(wanted).explaining(found, _as_required(bound, preferences[index].preference))
             return
-    clause = f"its preferred node affinity has no effect, because no node matches {_term_text(terms[0])}"
-    corrections = tuple(_corrections(bound, preferences[0].preference)) if bound.viewer.sees_nodes else ()
-    if corrections:
-        yield _unpreferred(bound, terms[0], clause)._replace(edits=corrections[:1])
-    else:
-        yield Misplacement(_AFFINITY, clause)
+    for index in heavier[:1]:
+        clause = f"its preferred node affinity has no effect, because no node matches {_term_text(terms[index])}"
+        if bound.viewer.sees_nodes and (correction := next(_corrections(bound, index), None)):
+            yield _unpreferred(bound, terms[index], clause)._replace(edits=(correction,))
+        else:
+            yield Misplacement(_AFFINITY, clause)
 
 
 def _unpreferred(bound: BoundPod, term: Term, clause: str) -> Misplacement:
@@ -198,17 +207,18 @@ def _unpreferred(bound: BoundPod, term: Term, clause: str) -> Misplacement:
     return Misplacement(_AFFINITY, clause, symptom, "preferred labels")
 
 
-def _corrections(bound: BoundPod, term: NodeSelectorTerm) -> Iterator[SpecEdit]:
-    """Yield edits of the first preferred *term*, if it misspells a label that only other nodes have."""
+def _corrections(bound: BoundPod, term_index: int) -> Iterator[SpecEdit]:
+    """Yield edits of a preferred term, if it misspells a label that only other nodes have."""
     own = bound.node.metadata.labels if bound.node else {}
-    for index, each in enumerate(term.match_expressions[:_MOST_TERMS]):
+    pairs = (label for node in bound.allowed_nodes[:_MOST_NODES] for label in node.metadata.labels.items())
+    labels = sorted(set(pairs) - own.items())
+    for index, each in enumerate(_preferences(bound)[term_index].preference.match_expressions[:_MOST_TERMS]):
         if each.operator != "In" or len(each.values) != 1:
             continue
         (written,) = each.values
-        labels = {label for node in bound.allowed_nodes for label in node.metadata.labels.items()} - own.items()
-        for key, value in sorted(label for label in labels if each.key == label[0] or written == label[1]):
+        for key, value in (label for label in labels if each.key == label[0] or written == label[1]):
             if is_key_typo(each.key, key) or is_typo(written, value):
-                path = ("affinity", _AFFINITY, PREFERRED, 0, "preference", "matchExpressions", index)
+                path = ("affinity", _AFFINITY, PREFERRED, term_index, "preference", "matchExpressions", index)
                 text = f"correct {each.key}={written} to {key}={value} in the node affinity"
                 yield SpecEdit("typo", text, {(*path, "key"): key, (*path, "values"): [value]})
 

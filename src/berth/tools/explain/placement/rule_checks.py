@@ -31,6 +31,7 @@ _OF_REQUIRED_NODES: Final = (
 # Only the first result counts for each rule.
 _OF_INTER_POD_RULE: Final = (
     inter_pod_checks.unusable_topology_key,
+    inter_pod_checks.node_without_topology_key,
     inter_pod_checks.selector_without_replicas,
     inter_pod_checks.selector_without_pods,
     inter_pod_checks.violated_separation,
@@ -59,10 +60,15 @@ def with_ineffective_rule(found: Diagnosis, bound: BoundPod) -> Diagnosis:
     """Add the main rule without effect to the diagnosis of a bound pod that has no other problem."""
     if found.state != "bound" or found.finding or bound.pod.metadata.deletion_timestamp:
         return found
-    results = list(misplacements(bound))
-    main = next((each for each in results if each.symptom), None)
-    if main is None:
-        return with_limits(found, *(sentence(each.clause) for each in results[:1]))
+    notes = list[str]()
+    for main in misplacements(bound):
+        if main.symptom:
+            return _with_cause(found, bound, main)
+        notes.append(sentence(main.clause))
+    return with_limits(found, *notes[:1])
+
+
+def _with_cause(found: Diagnosis, bound: BoundPod, main: Misplacement) -> Diagnosis:
     if section(section(section(bound.workload, "spec"), "template"), "spec").get("nodeName"):
         clause = "its template sets nodeName, which bypasses the scheduler"
         main = Misplacement("nodeName", clause, main.symptom, main.goal, edits=(_UNPIN,))

@@ -6,7 +6,7 @@ only has to stay off the Windows nodes.
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -18,9 +18,10 @@ from berth.tools.explain.cause_sentences import NOT_STARTED, cause_text
 from berth.tools.explain.diagnosis import Diagnosis, with_evidence, with_finding
 from berth.tools.explain.document import Because, Finding, UsualFix
 from berth.tools.explain.formatting import counted, shortened
+from berth.tools.explain.messages.restart_loops import stopped_states
 from berth.tools.explain.misplacement import Misplacement
 from berth.tools.explain.placement.bound_pod import BoundPod
-from berth.tools.explain.placement.node_checks import toleration_of_every_taint
+from berth.tools.explain.placement.node_checks import blanket_toleration
 from berth.tools.explain.placement.node_labels import selector_edit, separating_label
 
 UNSUITABLE_NODE: Final = "unsuitable-node"
@@ -51,7 +52,7 @@ def _has_driver(get: Lookup, node: str, name: str) -> bool:
 
 def _has_handler(get: Lookup, node: str, name: str) -> bool:
     status = section(get("Node", "", node) or {}, "status")
-    return any(each.get("name") == name for each in items(status, "runtimeHandlers"))
+    return any(isinstance(each, dict) and each.get("name") == name for each in items(status, "runtimeHandlers"))
 
 
 _FEATURES: Final = (
@@ -90,7 +91,7 @@ def with_unsuitable_node(found: Diagnosis, pod: Pod, get: Lookup, bound: BoundPo
 def _with_wrong_platform(found: Diagnosis, bound: BoundPod, manifest: JsonObject, text: str) -> Diagnosis | None:
     """Blame the node's operating system or architecture, if another node differs in it."""
     own_os = bound.domain_of(bound.node_name, _OS)
-    wanted_os = section(section(manifest, "spec"), "os").get("name")
+    wanted_os = _wanted_os(manifest)
     if own_os and wanted_os and wanted_os != own_os:
         return _excluding_platform(found, bound, manifest, (_OS, wanted_os), f"its spec.os is {wanted_os}")
     is_certain = bool(_OF_PLATFORM.search(text))
@@ -118,11 +119,11 @@ def _excluding_platform(
     own = bound.domain_of(bound.node_name, key)
     suitable = {each.metadata.name for each in bound.nodes if each.metadata.labels.get(key) == value}
     has_replica_there = any(each.metadata.name in suitable for each in _working_nodes(bound))
-    is_proven = has_replica_there or section(section(manifest, "spec"), "os").get("name") == value
+    is_proven = has_replica_there or _wanted_os(manifest) == value
     edits = [selector_edit(bound.pod, key, value, "" if is_proven else f", if the image is built for {value}")]
     replicas = ", and a replica is ready on such a node" * has_replica_there
     evidence = [f"the cluster has {counted(len(suitable), 'node')} with {key}={value}{replicas}"]
-    for blanket in toleration_of_every_taint(bound):
+    if blanket := blanket_toleration(bound):
         evidence.append(f"it {blanket.symptom}; {blanket.clause}")
         edits += blanket.edits
     clause = f"its node has the {'operating system' if key == _OS else 'architecture'} {own}, but {fault}"
@@ -164,7 +165,8 @@ def _with_missing_feature(
     suitable = [each for each in bound.nodes if each.metadata.name in names]
     label = separating_label(suitable, [each for each in bound.allowed_nodes if each.metadata.name not in names])
     edits = [selector_edit(bound.pod, *label)] if label else []
-    edits += (edit for each in toleration_of_every_taint(bound) for edit in each.edits)
+    if blanket := blanket_toleration(bound):
+        edits += blanket.edits
     unsuitable = frozenset(each.metadata.name for each in bound.nodes) - names
     return replace(found, misplacement=Misplacement(noun, noun, edits=tuple(edits), unsuitable_nodes=unsuitable))
 
@@ -181,17 +183,14 @@ def _is_ready(pod: Pod) -> bool:
     return any((each.type, each.status) == ("Ready", "True") for each in pod.status.conditions)
 
 
-def _states(manifest: JsonObject) -> Iterator[JsonObject]:
-    """Yield the present and the last state of each container, such as ``{"exitCode": 1}``."""
-    status = section(manifest, "status")
-    for container in (*items(status, "initContainerStatuses"), *items(status, "containerStatuses")):
-        for field in ("state", "lastState"):
-            yield from (section(section(container, field), each) for each in ("waiting", "terminated"))
+def _wanted_os(manifest: JsonObject) -> str:
+    field = section(manifest, "spec").get("os")
+    return str(field.get("name") or "") if isinstance(field, dict) else ""  # the scheduler does not validate it
 
 
 def _messages(manifest: JsonObject) -> list[str]:
-    return [str(each["message"]) for each in _states(manifest) if each.get("message")]
+    return [each.message for each in stopped_states(manifest) if each.message]
 
 
 def _fails_to_execute(manifest: JsonObject) -> bool:
-    return any(each.get("exitCode") in _EXEC_FAILURES for each in _states(manifest))
+    return any(each.exit_code in _EXEC_FAILURES for each in stopped_states(manifest))
