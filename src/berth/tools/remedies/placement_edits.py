@@ -39,7 +39,7 @@ class _Plan(NamedTuple):
 
 
 class _Failure(NamedTuple):
-    """Why an edit does not work. *reason* completes the sentence "In a simulation, the edit of the pod ..."."""
+    """Why an edit does not work. *reason* completes the sentence "In a simulation, that change alone ..."."""
 
     reason: str
 
@@ -48,7 +48,7 @@ _WAITS: Final = _Failure("left a pod pending")
 _EVICTS: Final = _Failure("evicted another pod")
 _REMAINS: Final = _Failure("did not reliably remove the problem")
 _INVALID: Final = _Failure("was rejected as invalid")
-_NO_TIME: Final = _Failure("could not be tested in time")
+_NO_TIME: Final = _Failure("did not finish in time")
 _MARK: Final = ("spec", "template", "metadata", "annotations", "trial")
 _REPETITIONS: Final = 3  # of a successful trial, because a lucky tie between nodes can remove a symptom too
 
@@ -74,12 +74,13 @@ def with_tested_edits(
         results = [trials.result_of(each) for each in misplacement.edits]
     remedies = tuple(each for each in results if isinstance(each, Remedy))
     failure = results[0]
-    if remedies or not isinstance(failure, _Failure):
-        return with_remedies(found, remedies, SearchSummary())
     text = misplacement.edits[0].text
-    if failure in (_WAITS, _EVICTS) and found.finding and found.finding.advice == text:
+    is_advised = found.finding and found.finding.advice == text
+    if remedies or not (is_advised and isinstance(failure, _Failure)):
+        return with_remedies(found, remedies, SearchSummary())
+    if failure in (_WAITS, _EVICTS):
         found = with_advice(found, f"first make room on a suitable node, and then {text}")
-    return with_remedies(found, (), SearchSummary(caveats=f"In a simulation, the edit of the pod {failure.reason}."))
+    return with_remedies(found, (), SearchSummary(caveats=f"In a simulation, that change alone {failure.reason}."))
 
 
 class _Trials:

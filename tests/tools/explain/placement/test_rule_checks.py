@@ -284,12 +284,20 @@ def test_no_rollout_is_blamed_for_the_skew_of_a_first_revision():
 def test_an_edit_that_leaves_replicas_pending_is_not_verified():
     found = answer(running(PLAIN[:2], "aaab", anti_affinity({"name": "web"}, is_required=True)))
     assert (found.remedies, found.finding.is_tried) == ((), False)
-    assert found.search_caveats == "In a simulation, the edit of the pod left a pod pending."
+    assert found.search_caveats == "In a simulation, that change alone left a pod pending."
 
 
 def test_a_node_without_the_topology_key_is_named():
     found = answer(running([node("a"), node("b", {ZONE: "x"})], "aa", anti_affinity(WEB, ZONE, is_required=True)))
     assert f"that node lacks the label {ZONE}" in found.cause
+
+
+def test_an_edit_after_which_the_replicas_stay_together_is_not_verified():
+    found = answer(
+        running(PLAIN, "aa", spread(None), kind="StatefulSet", updateStrategy={"rollingUpdate": {"partition": 2}})
+    )
+    assert found.remedies == ()
+    assert "did not reliably remove the problem" in found.search_caveats
 
 
 def test_a_full_node_is_named_instead_of_an_edit():
