@@ -71,7 +71,8 @@ def with_unsuitable_node(found: Diagnosis, pod: Pod, get: Lookup, bound: BoundPo
 
     Without *bound*, or without its node, the result has no edits, and only shows that the nodes are worth comparing.
     """
-    if found.state not in ("bound", "ended") or not pod.spec.node_name or found.root_cause or _is_ready(pod):
+    has_failed_there = pod.spec.node_name and not _is_ready(pod) and pod.status.phase != "Succeeded"
+    if not has_failed_there or found.root_cause or pod.metadata.deletion_timestamp:
         return found
     manifest = get("Pod", pod.metadata.namespace, pod.metadata.name) or {}
     text = shortened(" ".join((cause_text(found), *found.quotes, *_messages(manifest))), _MOST_READ)
