@@ -15,6 +15,7 @@ from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.preemption.eligibility import NEVER
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.facts.measured_usage import MeasuredUsage
+from berth.tools.explain.facts.placed_pod_summary import PlacedPodSummary
 from berth.tools.explain.formatting import resource_text, workload_of
 from berth.tools.remedies.changes import (
     YOU,
@@ -139,7 +140,7 @@ def priority_candidates(world: SimulatedCluster, members: Sequence[Pod]) -> Iter
         for each in world.all("PriorityClass")
         if each.get("preemptionPolicy") != NEVER and each.get("value", 0) <= _HIGHEST_USER_PRIORITY
     )
-    placed = {each.info.priority for each in world.cluster.placed_pods()}
+    placed = world.cluster.attached(PlacedPodSummary).priorities()
     levels = (each for each in placed if pod.priority <= each < _HIGHEST_USER_PRIORITY)
     for value, name in sorted(
         {

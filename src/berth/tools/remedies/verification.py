@@ -23,6 +23,7 @@ from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
+from berth.tools.explain.facts.placed_pod_summary import PlacedPodSummary
 from berth.tools.remedies.changes import Change, changed_pod
 from berth.tools.remedies.competing_pods import CompetingPods, Competitor, hide, placed_infos, reach_of
 from berth.tools.remedies.edits import as_new, with_spec, without_taint
@@ -149,8 +150,7 @@ class Verifier:
         others = (each.info.pod for each in self.competing_pods.hidden.values())
         near = (each for each in others if self._queue_name and self._queue_of(each) == self._queue_name)
         self.wanting = [*members, *(decoded(each, Pod) for each in self.workload.replicas), *near]
-        pods = (each.info.pod for each in world.cluster.placed_pods())
-        self._terminating = [each.uid for each in pods if each.metadata.deletion_timestamp]
+        self._terminating = [each.uid for each in world.cluster.attached(PlacedPodSummary).terminating()]
         self._waited = {each.uid for each in world.cluster.unscheduled.values()}
 
     def _is_ignored(self, pod: Pod, info: PodInfo, *, is_next: bool) -> bool:

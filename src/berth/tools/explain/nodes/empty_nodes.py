@@ -53,8 +53,9 @@ def exceeded_nodes(dry_runs: DryRunScheduler, verdicts: Verdicts) -> ExceededNod
 
 def _neighbours(cluster: ClusterView, row: int) -> list[PodInfo]:
     """Return the pods on a node that may use attachments or devices, and that a new node would not have."""
-    pods = (each for each in cluster.table.pods(row).values() if not each.pod.metadata.is_of_daemon_set)
-    return [each for each in pods if each.volumes or cluster.device_claims.reserved_for(each.uid)]
+    pods = cluster.table.pods(row).values()
+    users = (each for each in pods if each.volumes or cluster.device_claims.reserved_for(each.uid))
+    return [each for each in users if not each.pod.metadata.is_of_daemon_set]
 
 
 def _examples(cluster: ClusterView, rows: list[int]) -> dict[int, list[int]]:

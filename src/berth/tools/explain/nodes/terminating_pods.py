@@ -10,6 +10,7 @@ from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stores.kinds import REPLICA_SET
 from berth.core.dry_runs import DryRunResult, DryRunScheduler
+from berth.tools.explain.facts.placed_pod_summary import PlacedPodSummary
 from berth.tools.explain.formatting import Viewer, workload_of
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 
@@ -31,15 +32,14 @@ def with_terminating_pods(dry_runs: DryRunScheduler, pod: Pod, obstacle: Obstacl
         return obstacle
     if len(cluster.placed_pods()) > MOST_PODS_READ:
         return obstacle
-    placed = [each.info for each in cluster.placed_pods()]
-    terminating = [each for each in placed if each.pod.metadata.deletion_timestamp]
+    terminating = cluster.attached(PlacedPodSummary).terminating()
     if _fits_without(dry_runs, pod, terminating):
         more = "it fits once the terminating pods are gone"
         if len(terminating) == 1:
             more = f"it fits once {viewer.pod(terminating[0].pod, pod.metadata.namespace)} has finished terminating"
         advice = "wait, or find out why terminating pods do not end"
         return replace(obstacle, advice=advice, more=(more, *obstacle.more))
-    if _fits_without(dry_runs, pod, _old_pods(cluster, pod, placed)):
+    if _fits_without(dry_runs, pod, _old_pods(cluster, pod)):
         clause = f"the rollout waits for its own old pods: {obstacle.clause}"
         advice = "let it take an old pod down first, with maxUnavailable"
         return replace(obstacle, clause=clause, advice=advice, blames="old-pods")
@@ -61,14 +61,14 @@ def _on_known_nodes(cluster: ClusterView, pods: Sequence[PodInfo]) -> list[PodIn
     return [each for each in pods if cluster.node(each.pod.spec.node_name)]
 
 
-def _old_pods(cluster: ClusterView, pod: Pod, placed: Sequence[PodInfo]) -> list[PodInfo]:
+def _old_pods(cluster: ClusterView, pod: Pod) -> list[PodInfo]:
     meta = pod.metadata
     label = next((_VERSIONS.get(each.kind, "") for each in meta.owner_references if each.controller), "")
     if label not in meta.labels:
         return []
     version = meta.labels[label]
     workload = workload_of(pod)
-    in_namespace = (each for each in placed if each.pod.metadata.namespace == meta.namespace)
+    in_namespace = (each.info for each in cluster.placed_pods() if each.info.pod.metadata.namespace == meta.namespace)
     others = (each for each in in_namespace if each.pod.metadata.labels.get(label, version) != version)
     return [each for each in others if workload_of(each.pod) == workload and _is_older(cluster, each.pod, pod)]
 

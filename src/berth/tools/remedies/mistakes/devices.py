@@ -43,12 +43,12 @@ def devices_not_offered(case: Case) -> Iterator[Mistake]:
     table = case.world.cluster.table
     for resource in filter(is_extended, case.asked):
         rows = sorted(case.short_rows.get(resource, ()), key=lambda row: natural(table.name(row)))
-        needs = {row: case.asked[resource] + case.taken(row, resource) for row in rows}
         nodes = {row: case.world.get("Node", "", table.name(row)) or {} for row in rows}
         unhealthy = [
             node
             for row, node in nodes.items()
-            if _amount(node, "capacity", resource) >= max(needs[row], _amount(node, "allocatable", resource) + 1)
+            if (capacity := _amount(node, "capacity", resource)) > _amount(node, "allocatable", resource)
+            and capacity >= case.asked[resource] + case.taken(row, resource)
         ]
         if unhealthy:
             yield _of_unhealthy(case, resource, unhealthy)
