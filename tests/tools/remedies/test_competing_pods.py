@@ -3,6 +3,7 @@
 import json
 from itertools import count
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 from testkit.effort import cases
@@ -157,18 +158,23 @@ def test_each_of_many_causes_gets_a_remedy_before_any_gets_its_best(monkeypatch,
     }
 
 
-def test_a_workload_is_searched_last_if_another_with_its_cause_got_no_remedy(monkeypatch):
+def test_the_kind_of_cause_with_the_shortest_search_comes_first(monkeypatch):
     def finding_none(_world, pod, *_):
         searched.append(pod.metadata.name[0])
         return (), search.SearchSummary()
 
+    def now_s():
+        return sum(9 if name in "ab" else 1 for name in searched)
+
     searched = []
+    large = (a_workload("Job", name, cpu="9", parallelism=2) for name in "ab")
+    elsewhere = (a_pod(name, nodeSelector={"pool": name}) for name in "cd")
+    world = ended(a_node("n", cpu="4"), *large, *elsewhere)
     monkeypatch.setattr("berth.tools.answers.procedure.find_remedies", finding_none)
-    workloads = (a_workload("Job", name, cpu="9", parallelism=2) for name in "ab")
-    world = ended(a_node("n", cpu="4"), *workloads, a_pod("c", nodeSelector={"pool": "none"}))
+    monkeypatch.setattr(cluster_copy_answers, "time", SimpleNamespace(monotonic=now_s))
     monkeypatch.setattr(cluster_copy_answers, "_SHORTEST_SEARCH_S", 1000)
     cluster_copy_answers.CopyAnswers(world, "test", SearchOptions(time_s=600)).about_many(world.waiting())
-    assert searched[:3] == ["a", "c", "b"]
+    assert searched[:4] == ["a", "c", "d", "b"]
 
 
 def contested_world(seed):

@@ -1,7 +1,7 @@
 """Explains pending pods and searches for remedies, on a simulated copy of the cluster."""
 
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import cached_property, partial
 from typing import Final
@@ -37,6 +37,7 @@ from berth.tools.explain.document import (
     ShowCause,
 )
 from berth.tools.explain.formatting import counted
+from berth.tools.explain.kinds import CauseKind
 from berth.tools.explain.messages.evicted import being_evicted
 from berth.tools.explain.overview import MAX_EXPLAINED, CauseGroup, group_by_cause, overview_of, precedence
 from berth.tools.explain.pods.states import diagnose_placeholder
@@ -256,28 +257,26 @@ class CopyAnswers:
     def _with_first_remedies(self, examples: Sequence[Diagnosis], end_s: float) -> dict[str, Diagnosis]:
         """Find one remedy for each of many causes, before any search looks for the best. Omit causes that get none.
 
-        These searches share the work of hiding the pending pods. Groups come last, because their trials are slow. A
-        workload also waits if another workload with the same cause has got no remedy.
+        These searches share the work of hiding the pending pods. The kind of cause whose last search was the shortest
+        comes first, so that the most causes get a remedy. Groups come last, because their trials are slow.
         """
         world = self.world
         search = replace(self._search, depth=1, stops_at_first=True)
-        pending = {each.pod: (each, cause_key(each)) for each in examples}
-        fruitless = set[Hashable]()
+        pending = {each.pod: each for each in examples}
+        took_s = defaultdict[CauseKind, float](float)
         found = {}
         with world.trial():
             competing = CompetingPods(world)
             competing.hide_blocked(world.scheduler.dry_runs())
             while pending and (time_s := _share_s(end_s, len(pending), _SHORTEST_FIRST_SEARCH_S)) > 0:
-                example, cause = min(pending.values(), key=lambda it: (it[0].group is not None, it[1] in fruitless))
+                example = min(pending.values(), key=lambda each: (each.group is not None, took_s[each.because.kind]))
                 del pending[example.pod]
+                start_s = time.monotonic()
                 if pod := world.pod(example.pod):
                     with competing.showing(PodWorkload(world, [pod]).waiting_uids()) as hidden:
-                        example = self._advised(example, time_s, replace(search, hidden=hidden))
-                if example.remedies:
-                    found[example.pod] = example
-                else:
-                    fruitless.add(cause)
-        return found
+                        found[example.pod] = self._advised(example, time_s, replace(search, hidden=hidden))
+                took_s[example.because.kind] = time.monotonic() - start_s
+        return {key: each for key, each in found.items() if each.remedies}
 
     def _causes(self, pods: Sequence[Pod], end_s: float) -> list[CauseGroup]:
         dry_runs = self.world.scheduler.dry_runs()
