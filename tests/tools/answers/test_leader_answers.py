@@ -63,11 +63,13 @@ def test_the_leader_corrects_a_copys_answer_about_an_owner(monkeypatch):
     fits = replace(TOLD, state="fits", because=Because("fits"))
     found = Overview(1, (SharedCause(("default/p",), fits), SharedCause(("default/q",), TOLD)), source="copy")
     monkeypatch.setattr(leader_answers, "ask_leader", ask := Mock(return_value=LeaderReply(held, Pod(), "x")))
-    corrected, kept = (each.example for each in leader_answers.with_leaders_causes(options(), found).causes)
+    corrected, kept = (
+        each.example for each in leader_answers.with_leaders_causes(options(), found, "the API server").causes
+    )
     assert (corrected.because, corrected.limits) == (held.because, ("This cause is from the leader x.",))
     assert (kept, ask.call_count) == (TOLD, 1)
     ask.return_value = LeaderReply(NoLeaderError("it is busy"), Pod())
-    assert leader_answers.with_leaders_causes(options(), found) == replace(
+    assert leader_answers.with_leaders_causes(options(), found, "the API server") == replace(
         found,
         source="copy (without the leader: it is busy)",
         notable_source="the API server (without the leader: it is busy)",

@@ -11,7 +11,7 @@ import msgspec
 from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.quantity import value
 from berth.api.selectors import LabelSelector, compile_label_selector
-from berth.api.storage import LEGACY_CLASS
+from berth.api.storage import LEGACY_CLASS, PROVISIONED_BY
 from berth.simulated.controllers.plan import Plan
 from berth.simulated.controllers.pods import is_terminating
 from berth.simulated.controllers.state import ControllerCache
@@ -19,7 +19,6 @@ from berth.simulated.controllers.state import ControllerCache
 _SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
 _BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
 _BOUND_BY_CONTROLLER: Final = "pv.kubernetes.io/bound-by-controller"
-_PROVISIONED_BY: Final = "pv.kubernetes.io/provisioned-by"
 _NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
 _ZONE: Final = "topology.kubernetes.io/zone"
 
@@ -165,6 +164,6 @@ def _provision(plan: Plan, storage_class: JsonObject) -> None:
     if zone:
         term = {"matchExpressions": [{"key": _ZONE, "operator": "In", "values": [zone]}]}
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
-    metadata = {"name": name, "annotations": {_PROVISIONED_BY: provisioner}}
+    metadata = {"name": name, "annotations": {PROVISIONED_BY: provisioner}}
     plan.create("PersistentVolume", {"metadata": metadata, "spec": spec})
     plan.report("ProvisioningSucceeded", f"Successfully provisioned volume {name}")

@@ -101,8 +101,8 @@ def _with_tested_edits(
     return replace(copied, source=f"{reported.source}; remedies were tried on a copy from the API server")
 
 
-def with_leaders_causes(options: CopyOptions, found: Overview) -> Overview:
-    """Correct the causes in *found* by asking the leader, because a copy may lack the leader's reservations."""
+def with_leaders_causes(options: CopyOptions, found: Overview, origin: str) -> Overview:
+    """Correct the causes in *found* by asking the leader, because a copy from *origin* may lack its reservations."""
     causes = list(found.causes)
     doubtful = [index for index, cause in enumerate(causes) if cause.example.because.kind in _IN_DOUBT]
     for index in doubtful[:_MOST_ASKED]:
@@ -111,7 +111,7 @@ def with_leaders_causes(options: CopyOptions, found: Overview) -> Overview:
         if isinstance(reported := reply.explanation, NoLeaderError):
             remark = "" if found.notable_source else reply.narrowed(options).leader.remark(reported)
             if remark:
-                found = replace(found, source=found.source + remark, notable_source=f"the API server{remark}")
+                found = replace(found, source=found.source + remark, notable_source=origin + remark)
             break
         if reported.state in ("waiting", "fits") and not reported.is_untried and not agrees(copied, reported):
             limits = *reported.limits, f"This cause is from the leader {reply.leader_name}."

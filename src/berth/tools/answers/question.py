@@ -89,7 +89,9 @@ def answer_on_copy(
         answers = answers_on(options.rules, snapshot, question.search, progress.show_cause, unapplied)
         answers.play(names)
         found = answers.about_named(names, question.is_selected)
-    return with_leaders_causes(options, found) if options.may_ask_leader and not files else found, answers
+    if options.may_ask_leader and not files:
+        found = with_leaders_causes(options, found, snapshot.origin)
+    return found, answers
 
 
 def _load_copy(

@@ -29,8 +29,10 @@ def crashes(exit_code, message=""):
 
 
 NO_MANIFEST = waits("ErrImagePull", 'failed to pull image "main:1": no match for platform in manifest')
+OF_WINDOWS = waits("RunContainerError", "hcs::System::CreateProcess: the system cannot find the file")
 CASES = {
     "no image for Windows": (SYSTEMS, "a", NO_MANIFEST, "the operating system windows", f"{OS}=linux, if the image"),
+    "an unknown error of Windows": (SYSTEMS, "a", OF_WINDOWS, "is probably not built", f"{OS}=linux, if the image"),
     "no image for ARM": (PROCESSORS, "ab", NO_MANIFEST, "the architecture arm64", f"{ARCH}=amd64;"),
     "a program for another processor": (PROCESSORS, "a", crashes(1, "exec /app: exec format error"), "arm64", ARCH),
     "a crash on one architecture": (PROCESSORS, "ab", crashes(255), "is probably not built", f"{ARCH}=amd64"),

@@ -27,6 +27,7 @@ from berth.tools.explain.facts.claim_facts import NO_PROVISIONER
 from berth.tools.explain.facts.taints import condition_text
 from berth.tools.explain.formatting import duration_text, listed, quoted, sentence
 from berth.tools.explain.messages.events import Event, Events
+from berth.tools.explain.messages.failed_pods import kubelet_verdict
 from berth.tools.explain.messages.known_errors import NO_GUESS, usual_fix
 from berth.tools.explain.messages.kueue_objects import AllOf
 from berth.tools.explain.messages.kueue_rejections import KueueRejection, KueueRejections, has_kueue_gate
@@ -78,7 +79,7 @@ class ComponentMessages:
             return _gated_by_kueue(found, pod, self.kueue.of(pod.metadata))
         if finding := self.start_obstacle(pod):
             found = on_its_node(found, pod, finding)
-        elif found.because.kind == "claim" and (finding := self._provisioning_failure(pod, found.because.subject)):
+        elif finding := self._provisioning_failure(pod, found.because) or self._kubelet_verdict(pod):
             found = with_finding(found, finding)
         answer = self.events.autoscaler(pod) if found.state == "waiting" else None
         quotes = [sentence(each) for each in self._about_pod(pod, found)]
@@ -197,8 +198,9 @@ class ComponentMessages:
         advice = "set imagePullPolicy to IfNotPresent, if the node's image is the right one"
         return Finding(clause, advice, quote=failure.quote)
 
-    def _provisioning_failure(self, pod: Pod, name: str) -> Finding | None:
-        claim = self._get("PersistentVolumeClaim", pod.metadata.namespace, name)
+    def _provisioning_failure(self, pod: Pod, because: Because) -> Finding | None:
+        name = because.subject
+        claim = self._get("PersistentVolumeClaim", pod.metadata.namespace, name) if because.kind == "claim" else None
         if not claim:
             return None
         storage_class = self._get("StorageClass", "", class_name_of(claim)) or {}
@@ -215,6 +217,12 @@ class ComponentMessages:
         if known := usual_fix([(event.reason, event.message)]):
             return replace(known, clause=f"{clause}: {known.clause}")
         return Finding(f"{clause}: {quoted(event.message)}", "read the log of that provisioner")
+
+    def _kubelet_verdict(self, pod: Pod) -> Finding | None:
+        if pod.status.phase != "Failed":
+            return None
+        status = self._status(pod)
+        return kubelet_verdict(pod.spec.node_name, status.get("reason") or "", status.get("message") or "")
 
     def _manifest(self, pod: Pod) -> JsonObject:
         return self._get("Pod", pod.metadata.namespace, pod.metadata.name) or {}

@@ -34,6 +34,11 @@ def own_taints(pod: Pod, nodes: Iterable[Node]) -> list[Taint]:
     return list(own.values())
 
 
+def remover_among(pods: Iterable[Pod], node: Node) -> Pod | None:
+    """Return the first of the *pods* whose component removes one of the taints of *node*."""
+    return next((pod for pod in pods if any(_removes(pod, taint, node) for taint in node.spec.taints)), None)
+
+
 def clause_and_advice(taints: Iterable[Taint]) -> tuple[str, str]:
     """Return the cause and the advice for a pod or DaemonSet that does not tolerate its own *taints*."""
     texts = dict.fromkeys(map(taint_text, taints))

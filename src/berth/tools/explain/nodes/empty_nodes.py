@@ -74,4 +74,4 @@ def _kind_of(cluster: ClusterView, row: int) -> Hashable:
     labels = frozenset(each for each in node.metadata.labels.items() if each[1] != name)
     csi_node = cluster.objects.get(CSI_NODE, name)
     limits = tuple((each.name, each.allocatable) for each in csi_node.spec.drivers) if csi_node else ()
-    return labels, limits, *node.status.allocatable.items()
+    return labels, limits, frozenset(node.status.allocatable.items())

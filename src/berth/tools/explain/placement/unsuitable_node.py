@@ -36,6 +36,7 @@ _OF_PLATFORM: Final = re.compile(
     r"no match(ing manifest| for platform)|exec format error|cannot be used on this platform|PodOSNotSupported",
     re.IGNORECASE,
 )
+_OF_WINDOWS: Final = re.compile(r"Windows system call|hcsshim|hcs::")  # errors of the container runtime of Windows
 
 
 class _Feature(NamedTuple):
@@ -81,7 +82,7 @@ def with_unsuitable_node(found: Diagnosis, pod: Pod, get: Lookup, bound: BoundPo
         if lacking:
             return _with_missing_feature(found, bound, get, *lacking)
         return _with_wrong_platform(found, bound, manifest, text) or found
-    if not (lacking or _OF_PLATFORM.search(text) or _fails_to_execute(manifest)):
+    if not (lacking or _OF_PLATFORM.search(text) or _OF_WINDOWS.search(text) or _fails_to_execute(manifest)):
         return found
     if _OF_PLATFORM.search(text):
         advice = f"add a node selector for {_OS} and {_ARCH} that suits the image, or use a multi-platform image"
@@ -96,10 +97,12 @@ def _with_wrong_platform(found: Diagnosis, bound: BoundPod, manifest: JsonObject
     if own_os and wanted_os and wanted_os != own_os:
         return _excluding_platform(found, bound, manifest, (_OS, wanted_os), f"its spec.os is {wanted_os}")
     is_certain = bool(_OF_PLATFORM.search(text))
-    if not (is_certain or _fails_to_execute(manifest)):
+    if not (is_certain or _OF_WINDOWS.search(text) or _fails_to_execute(manifest)):
         return None
     working = _working_nodes(bound)
     candidates = working or (bound.nodes if is_certain else [])
+    if not candidates and _OF_WINDOWS.search(text):  # a pod that is meant for Windows selects it
+        candidates = [each for each in bound.allowed_nodes if each.metadata.labels.get(_OS) == "linux"]
     fault = f"its image is {'probably ' * (not is_certain)}not built for that"
     # Most images are for Linux, so a Linux node more probably has the wrong architecture.
     for key in (_ARCH, _OS) if own_os == "linux" else (_OS, _ARCH):
@@ -142,6 +145,8 @@ def _with_cause(
         clause, advice, f"cannot run on {pod.spec.node_name}", tuple(evidence), message, node=pod.spec.node_name
     )
     if found.because.kind == NOT_STARTED and found.finding:
+        if not (found.finding.quote or message):  # the earlier cause quotes an unknown error
+            finding = replace(finding, evidence=(*evidence, found.finding.clause))
         return with_finding(found, replace(finding, lead=found.finding.lead, quote=found.finding.quote or message))
     unscored = replace(found, nodes=(), scores=(), weights={}, limits=())
     return with_finding(unscored, finding, Because(UNSUITABLE_NODE))

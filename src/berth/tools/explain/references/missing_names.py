@@ -258,7 +258,8 @@ def _of_objects(lookup: Lookup, row: _ObjectRow) -> Iterator[Diagnosis]:
 def _of_hosts(lookup: Lookup) -> Iterator[Diagnosis]:
     for row in _NODE_ROWS:
         for each in row.missing(lookup):
-            wording = row.wording if each.name else _Wording(_ON_HIDDEN_HOST)
+            wording = row.wording._replace(advice=each.advice or row.wording.advice)
+            wording = wording if each.name else _Wording(_ON_HIDDEN_HOST)
             yield _diagnosis(lookup, each, row.existing(lookup) if lookup.viewer.sees_nodes else (), wording)
 
 

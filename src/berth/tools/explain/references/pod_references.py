@@ -1,5 +1,6 @@
 """Finds the names that a pending pod refers to and that block it if they are missing, with one function per kind."""
 
+import math
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Final, NamedTuple
@@ -9,8 +10,9 @@ from berth.api.node_selectors import NAME_FIELD, Term, compile_node_selector
 from berth.api.pod import Pod
 from berth.api.requests import DEVICE_CLASS_PREFIX, is_extended
 from berth.api.selectors import IN
-from berth.api.storage import PersistentVolume, PersistentVolumeClaim
+from berth.api.storage import PROVISIONED_BY, PersistentVolume, PersistentVolumeClaim
 from berth.core.cluster.cluster_view import ClusterView
+from berth.core.cluster.pod_deadlines import seconds_of
 from berth.core.cluster.stores.kinds import DEVICE_CLASS
 from berth.core.cluster.table.nodes import NodeTable
 from berth.core.cluster.table.volumes import claims_of
@@ -28,6 +30,12 @@ from berth.tools.explain.references.resource_providers import provider_text
 
 _MOST_READ: Final = 32  # references of one kind, terms of a selector, or their values; a pod may have thousands
 _MOST_PODS_READ: Final = 5000  # scheduling pauses during the scan
+
+_TOGETHER_S: Final = 600.0  # between two manifests that a person applies for one workload
+_ON_UNUSED_VOLUME: Final = (
+    "create the PersistentVolume again with the name of an existing node; "
+    "but if its data is on the disk of the missing node, bring that node back"
+)
 
 
 class Lookup(NamedTuple):
@@ -51,12 +59,14 @@ class Reference(NamedTuple):
         subject: the start of the cause, such as ``its claim "data"``. The words "does not exist" follow it.
         because: the cause in machine-readable form.
         more: a detail for the evidence.
+        advice: replaces the usual advice for this kind of name.
     """
 
     name: str
     subject: str
     because: Because
     more: str = ""
+    advice: str = ""
 
 
 def named_claims(lookup: Lookup) -> Iterator[Reference]:
@@ -157,7 +167,18 @@ def volume_hosts(lookup: Lookup) -> Iterator[Reference]:
             its_volume = f"its volume {name}" if viewer.sees_volume(name) else "its volume"
             place = f"the node {listed(hosts, 'or')}, which" if viewer.sees_nodes else "a node that"
             because = Because("volume", subject=name)
-            yield Reference(hosts[0] if viewer.sees_nodes else "", f"{its_volume} is on {place}", because)
+            advice = _ON_UNUSED_VOLUME if viewer.sees_nodes and _is_written_with(volume, lookup.pod) else ""
+            yield Reference(
+                hosts[0] if viewer.sees_nodes else "", f"{its_volume} is on {place}", because, advice=advice
+            )
+
+
+def _is_written_with(volume: PersistentVolume, pod: Pod) -> bool:
+    """Return True if a person created the volume at about the same time as the pod, so that it has no data yet."""
+    apart_s = seconds_of(pod.metadata.creation_timestamp, math.inf) - seconds_of(
+        volume.metadata.creation_timestamp, 0.0
+    )
+    return PROVISIONED_BY not in volume.metadata.annotations and abs(apart_s) < _TOGETHER_S
 
 
 def lost_hosts_of(table: NodeTable, volume: PersistentVolume) -> list[str]:

@@ -53,7 +53,7 @@ _ROWS: Final = (
     _Row(("waiting",), claim_in_another_namespace),
     _Row(("waiting",), waits_for_itself),
     _Row(("taint",), all_nodes_unhealthy),
-    _Row(("taint",), only_fargate),
+    _Row(("taint", "no-nodes"), only_fargate),
     _Row(("claim",), no_default_class),
     _Row(("waiting",), devices_not_offered),
     _Row(("waiting",), related_resource),

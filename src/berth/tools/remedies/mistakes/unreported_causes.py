@@ -1,5 +1,6 @@
 """Checks for root causes that no filter reports: a preset nodeName, a failure on all nodes, or only Fargate nodes."""
 
+import shlex
 from collections.abc import Iterator
 
 from berth.api.json_objects import section
@@ -8,6 +9,7 @@ from berth.core.cluster.table.volumes import claims_of
 from berth.tools.explain.cause_sentences import NOT_STARTED
 from berth.tools.explain.formatting import HOSTNAME
 from berth.tools.explain.messages.known_errors import usual_fix
+from berth.tools.explain.messages.startup_components import remover_among
 from berth.tools.remedies.mistakes.check_types import Case, Mistake
 from berth.tools.remedies.node_roles import fault_text
 
@@ -46,14 +48,28 @@ def all_nodes_unhealthy(case: Case) -> Iterator[Mistake]:
     """
     errors = list(map(fault_text, case.world.all("Node")))
     are_all_unhealthy = errors and all(errors)
-    if are_all_unhealthy and (known := usual_fix([("", errors[0])], node="each node")):
+    known = usual_fix([("", errors[0])], node="each node") if are_all_unhealthy else None
+    if known is None:
+        return
+    cluster = case.world.cluster
+    node = cluster.table.node(cluster.table.live_rows().item(0))
+    if remover := remover_among((each.info.pod for each in cluster.placed_pods()), node):
+        meta = remover.metadata
+        advice = f"read the log of {remover.key}, which is installed but has not made the nodes ready"
+        command = shlex.join(("kubectl", "logs", f"pod/{meta.name}", "-n", meta.namespace, "--all-containers"))
+        yield Mistake(known.clause, advice, keeps_cause=True, is_prior=True, command=command)
+    else:
         yield Mistake(known.clause, known.advice, keeps_cause=True, is_prior=True)
 
 
 def only_fargate(case: Case) -> Iterator[Mistake]:
-    """Detect a cluster that has only EKS Fargate nodes. Each of them is created for one pod, and accepts no other."""
+    """Detect an EKS cluster with no nodes but Fargate's. Each of them is created for one pod, and accepts no other."""
     labels = [section(node["metadata"], "labels") for node in case.world.all("Node")]
     if labels and all(each.get("eks.amazonaws.com/compute-type") == "fargate" for each in labels):
         clause = "all nodes are of Fargate, which runs only the pods that a Fargate profile has selected"
         advice = "create a profile that selects this pod, and then create the pod again; or add a node group"
+        yield Mistake(clause, advice, is_prior=True)
+    elif not labels and any(key.startswith("eks.amazonaws.com/") for key in case.pod.metadata.labels):
+        clause = "the EKS cluster has no nodes, and no Fargate profile selected the pod when it was created"
+        advice = "with Fargate, create the pod again once an active profile selects it; otherwise add a node group"
         yield Mistake(clause, advice, is_prior=True)
