@@ -269,6 +269,11 @@ def test_a_rule_without_a_symptom_is_one_note():
     assert notes == ["Its preferred anti-affinity selects app=shop-web, but its replicas have app=web."]
 
 
+def test_replicas_that_share_a_node_without_a_rule_get_a_note():
+    assert "add an anti-affinity or a spread constraint" in answer(running(PLAIN, "aab")).limits[-1]
+    assert not any("anti-affinity" in each for each in answer(running(PLAIN, "abc")).limits)
+
+
 def test_a_rollout_that_would_hang_may_stop_an_old_pod_first():
     (remedy,) = answer(running(PLAIN, "aab", anti_affinity({"name": "web"}, is_required=True))).remedies
     assert "maxUnavailable: 1" in remedy.text

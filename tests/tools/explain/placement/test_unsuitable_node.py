@@ -19,9 +19,9 @@ def waits(reason, message):
     return {"phase": "Pending", "containerStatuses": [container]}
 
 
-def crashes(exit_code, message=""):
+def crashes(exit_code, message="", **times):
     state = {"waiting": {"reason": "CrashLoopBackOff"}}
-    last = {"terminated": {"exitCode": exit_code, "message": message}}
+    last = {"terminated": {"exitCode": exit_code, "message": message, **times}}
     return {
         "phase": "Running",
         "containerStatuses": [{"name": "main", "restartCount": 7, "state": state, "lastState": last}],
@@ -29,6 +29,7 @@ def crashes(exit_code, message=""):
 
 
 NO_MANIFEST = waits("ErrImagePull", 'failed to pull image "main:1": no match for platform in manifest')
+AT_ONCE = crashes(255, startedAt="2026-01-01T00:00:00Z", finishedAt="2026-01-01T00:00:00Z")
 OF_WINDOWS = waits("RunContainerError", "hcs::System::CreateProcess: the system cannot find the file")
 CASES = {
     "no image for Windows": (SYSTEMS, "a", NO_MANIFEST, "the operating system windows", f"{OS}=linux, if the image"),
@@ -36,6 +37,7 @@ CASES = {
     "no image for ARM": (PROCESSORS, "ab", NO_MANIFEST, "the architecture arm64", f"{ARCH}=amd64;"),
     "a program for another processor": (PROCESSORS, "a", crashes(1, "exec /app: exec format error"), "arm64", ARCH),
     "a crash on one architecture": (PROCESSORS, "ab", crashes(255), "is probably not built", f"{ARCH}=amd64"),
+    "a crash in the first second": (PROCESSORS, "a", AT_ONCE, "is probably not built", f"{ARCH}=amd64, if"),
     "no runtime": (
         POOLS,
         "ab",
@@ -84,8 +86,15 @@ def test_a_daemon_set_leaves_the_unsuitable_node():
         (PROCESSORS, "ab", crashes(137)),
         (PROCESSORS, "a", crashes(255)),
         (PROCESSORS, "aab", crashes(255)),
+        (PROCESSORS, "b", AT_ONCE),
     ],
-    ids=["all nodes are alike", "out of memory", "nothing to compare", "a replica runs on the same architecture"],
+    ids=[
+        "all nodes are alike",
+        "out of memory",
+        "nothing to compare",
+        "a replica runs on the same architecture",
+        "a crash on the usual platform",
+    ],
 )
 def test_the_node_is_not_blamed_without_evidence(nodes, places, status):
     found = answer(running(nodes, places, status=status))

@@ -174,3 +174,20 @@ def test_a_remedy_corrects_a_misspelt_device_class(objects):
     found = CopyAnswers(world, "copy", SearchOptions()).about_one(Named("Pod", "default", "mine"))
     assert found.remedy.startswith(f"What helps: correct the DeviceClass {TYPO} to gpu.example.com in the ")
     assert '/deviceClassName","value":"gpu.example.com"' in found.remedies[0].commands[0]
+
+
+@pytest.mark.parametrize(
+    ("created", "advice"),
+    [("2026-01-01T00:00:00Z", "create the PersistentVolume again"), ("2025-06-01T00:00:00Z", "bring that node back")],
+)
+def test_only_an_old_volume_may_have_data_on_its_missing_node(created, advice):
+    volume = merge_patch(a_volume("disk", "local", "gone"), {"metadata": {"uid": "v", "creationTimestamp": created}})
+    found = answer(*first_attempts({}, NODE, volume, naming_volume("disk"), a_pod_with("mine", "data")))
+    assert found.finding.advice.startswith(advice)
+
+
+def test_an_idle_scheduler_is_recognized_by_the_name_of_its_pod():
+    scheduler = replaced(a_pod("batch-scheduler", nodeName="worker-1"), ("metadata", "namespace"), "system")
+    world, pod = first_attempts({}, NODE, scheduler, a_pod("mine", schedulerName="batch"))
+    assert "seems to run as system/batch-scheduler" in answer(world, pod).cause
+    assert "system" not in by_leader(world, pod, viewer=Viewer(lambda namespace: namespace == "default")).summary

@@ -149,6 +149,17 @@ def violated_separation(bound: BoundPod, rule: InterPodRule) -> Iterator[Misplac
         yield _note(rule, f"it {sharing} despite its {rule.title}, because each {noun} that it may use has such a pod")
 
 
+def no_separating_rule(bound: BoundPod) -> Iterator[Misplacement]:
+    """Find replicas that share a node without a rule against that. Many workloads accept it, so this is only a note."""
+    affinity = bound.pod.spec.affinity
+    has_rule = bound.pod.spec.topology_spread_constraints or (affinity and affinity.pod_anti_affinity)
+    if has_rule or bound.node is None or not bound.pod.metadata.controller_uid or bound.cluster.group_of(bound.pod):
+        return
+    if crowded := crowding(bound, bound.replicas, HOSTNAME, 1):
+        sharing = sharing_text(bound, crowded.neighbours, HOSTNAME)
+        yield Misplacement(SPREAD_FIELD, f"it {sharing}; to prevent that, add an anti-affinity or a spread constraint")
+
+
 def _skewed(bound: BoundPod, rule: InterPodRule, crowded: Crowding) -> Misplacement:
     clause = f"its {rule.title} allows a skew of {rule.max_skew}, but {ONLY_AT_SCHEDULING}"
     causes = "a scale-down, an eviction or a new node can cause a skew later"

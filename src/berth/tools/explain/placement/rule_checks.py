@@ -54,6 +54,7 @@ def misplacements(bound: BoundPod) -> Iterator[Misplacement]:
         yield Misplacement("labelSelector", f"one of its label selectors is invalid: {error}")
     for check in _OF_PREFERRED_NODES:
         yield from check(bound)
+    yield from inter_pod_checks.no_separating_rule(bound)
 
 
 def with_ineffective_rule(found: Diagnosis, bound: BoundPod) -> Diagnosis:

@@ -30,6 +30,7 @@ Lookup = Callable[[str, str, str], JsonObject | None]
 
 _OS: Final = "kubernetes.io/os"
 _ARCH: Final = "kubernetes.io/arch"
+_USUAL_PLATFORM: Final = {(_OS, "linux"), (_ARCH, "amd64")}
 _MOST_READ: Final = 4000  # characters of a pod's messages; its program can write them
 _EXEC_FAILURES: Final = (126, 132, 255)  # the exit codes of a program that the processor cannot execute
 _OF_PLATFORM: Final = re.compile(
@@ -101,8 +102,9 @@ def _with_wrong_platform(found: Diagnosis, bound: BoundPod, manifest: JsonObject
         return None
     working = _working_nodes(bound)
     candidates = working or (bound.nodes if is_certain else [])
-    if not candidates and _OF_WINDOWS.search(text):  # a pod that is meant for Windows selects it
-        candidates = [each for each in bound.allowed_nodes if each.metadata.labels.get(_OS) == "linux"]
+    if not candidates and (_OF_WINDOWS.search(text) or _fails_at_once(manifest)):
+        # A pod that is meant for another platform than the most common one usually selects it.
+        candidates = [each for each in bound.allowed_nodes if each.metadata.labels.items() >= _USUAL_PLATFORM]
     fault = f"its image is {'probably ' * (not is_certain)}not built for that"
     # Most images are for Linux, so a Linux node more probably has the wrong architecture.
     for key in (_ARCH, _OS) if own_os == "linux" else (_OS, _ARCH):
@@ -200,3 +202,8 @@ def _messages(manifest: JsonObject) -> list[str]:
 
 def _fails_to_execute(manifest: JsonObject) -> bool:
     return any(each.exit_code in _EXEC_FAILURES for each in stopped_states(manifest))
+
+
+def _fails_at_once(manifest: JsonObject) -> bool:
+    failures = (each for each in stopped_states(manifest) if each.exit_code in _EXEC_FAILURES)
+    return any(each.started_at and each.started_at == each.finished_at for each in failures)

@@ -17,6 +17,7 @@ from berth.tools.explain.formatting import (
     Viewer,
     listed,
     quoted,
+    workload_of,
 )
 from berth.tools.explain.messages.last_attempt import advice_on_plugin, last_message
 from berth.tools.explain.messages.rare_rejections import NOT_OWNED, rare_rejection
@@ -30,7 +31,7 @@ _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBindin
 GATES: Final = "SchedulingGates"
 
 
-def without_profile(dry_runs: DryRunScheduler, pod: Pod) -> Obstacle:
+def without_profile(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Obstacle:
     name = pod.spec.scheduler_name
     if pod.spec.scheduling_gates:
         return of_scheduling_gates(pod)
@@ -45,6 +46,10 @@ def without_profile(dry_runs: DryRunScheduler, pod: Pod) -> Obstacle:
     if _may_run(dry_runs.cluster, name):
         clause = f'it is left to the scheduler "{name}", whose rules are not known here'
         advice = f"check that this scheduler runs, or {way_out}"
+        return Obstacle(Because("other-scheduler", subject=name), clause, advice, more=causes)
+    if namesake := _pod_named_like(dry_runs.cluster, name, viewer):
+        clause = f'the scheduler "{name}" seems to run as {namesake.key}, but has tried no pod'
+        advice = f"read the log of that pod, to see whether it leads and has this profile; or {way_out}"
         return Obstacle(Because("other-scheduler", subject=name), clause, advice, more=causes)
     clause = f'nobody schedules it: no scheduler here is called "{name}"'
     advice = f"start Berth with that profile, or {way_out}" if was_sent else f"{way_out}, or start that scheduler"
@@ -64,6 +69,14 @@ def _of_unknown_rules(dry_runs: DryRunScheduler, pod: Pod) -> Obstacle:
     clause = f'the scheduler "{name}" {outcome}, by rules that are not known here'
     advice = "name that scheduler's configuration with --config"
     return Obstacle(Because("other-scheduler", subject=name), clause, advice, more=(f"it reports {quoted(message)}",))
+
+
+def _pod_named_like(cluster: ClusterView, scheduler_name: str, viewer: Viewer) -> Pod | None:
+    """Return a bound pod whose workload has the scheduler's name. No API says which pod runs a scheduler."""
+    names = (scheduler_name, f"{scheduler_name}-scheduler")
+    pods = (each.info.pod for each in cluster.placed_pods())
+    namesakes = (each for each in pods if each.metadata.name.startswith(scheduler_name) and workload_of(each) in names)
+    return next((each for each in namesakes if viewer.sees_namespace(each.metadata.namespace)), None)
 
 
 def _may_run(cluster: ClusterView, scheduler_name: str) -> bool:

@@ -73,7 +73,7 @@ def diagnose_untried(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Dia
     clause = f"its last attempt ended with: {message}" if message else "no attempt is reported yet"
     obstacle = Obstacle(Because("not-tried"), clause, "explain it on a copy of the cluster")
     if pod.spec.scheduler_name not in dry_runs.profiles:
-        obstacle = without_profile(dry_runs, pod)
+        obstacle = without_profile(dry_runs, pod, viewer)
     elif (entry := dry_runs.queue.get(pod)) and entry.gating_plugin == GATES:
         obstacle = of_gate(dry_runs, pod, DryRunResult(Status(), gated_by=GATES), viewer)
     return replace(

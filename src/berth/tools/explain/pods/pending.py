@@ -78,7 +78,7 @@ def diagnose_pending(dry_runs: DryRunScheduler, pod: Pod, viewer: Viewer) -> Dia
     if placeholder_cause := of_placeholders(dry_runs, pod, viewer):
         return replace(waits(pod, placeholder_cause), message=last_message(pod))
     if pod.spec.scheduler_name not in dry_runs.profiles:
-        return waits(pod, without_profile(dry_runs, pod))
+        return waits(pod, without_profile(dry_runs, pod, viewer))
     return _tried(dry_runs, pod, viewer)
 
 
