@@ -10,6 +10,7 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
 from berth.testing import a_node, a_pod, a_pod_group
 from berth.testing.world_api import manifest_of
+from berth.tools.remedies.edits import with_request
 from berth.v1 import Plugin
 
 
@@ -73,6 +74,7 @@ CHANGES = {
     "a lost node": lambda world: world.remove(world.all("Node")[0]),
     "a deleted DaemonSet": lambda world: world.delete(world.all("DaemonSet")[0]),
     "a pod that comes again": lambda world: world.put(world.take_off(pod(world, "web-3"))),
+    "a resized pod": lambda world: world.put(with_request(pod(world, "web-1"), "cpu", 1)),
     "fewer replicas": lambda world: world.put(replaced(world.all("ReplicaSet")[0], ("spec", "replicas"), 3)),
 }
 
@@ -135,6 +137,24 @@ def test_a_gang_that_ran_in_a_trial_waits_again_without_a_reservation() -> None:
             assert waiting(world) == []
         world.run()
         assert state(world)[1:] == before[1:]
+
+
+def test_undoing_the_resize_of_a_running_member_keeps_the_scheduler() -> None:
+    job = a_workload("Job", "job", parallelism=2, pod={"schedulingGroup": {"podGroupName": "job"}})
+    world = ended(a_node(cpu="2"), a_pod_group(min_count=2), job, gates={"GenericWorkload": True})
+    world.apply(manifest_of(a_pod("small", cpu="500m")))
+    world.run()
+    scheduler = world.scheduler
+    before = state(world)
+    for _ in range(2):
+        with world.trial():
+            world.put(with_request(world.all("Pod")[0], "cpu", 500))
+            world.run()
+            assert waiting(world) == []
+        world.run()
+        assert state(world)[1:3] == before[1:3]
+    assert world.scheduler is scheduler
+    assert not world.cluster.reservations
 
 
 @pytest.mark.parametrize("names", ["abc", "cab"])

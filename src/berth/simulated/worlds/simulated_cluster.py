@@ -63,6 +63,19 @@ def _new_failed_condition(old_job: JsonObject, job: JsonObject) -> JsonObject | 
     return end if has_failed and not end_of(old_job) else None
 
 
+def _is_edited_in_place(before: Entry | None, obj: JsonObject | None) -> bool:
+    """Return True if an update can undo the change from *before* to *obj*. For a pod, that holds only for a resize."""
+    if before is None or obj is None or before.obj["metadata"]["uid"] != obj["metadata"]["uid"]:
+        return False
+    return obj["kind"] != "Pod" or bool(obj["spec"].get("nodeName") and _without_size(before.obj) == _without_size(obj))
+
+
+def _without_size(pod: JsonObject) -> tuple[object, ...]:
+    status = section(pod, "status")
+    metadata = without(pod["metadata"], "resourceVersion", "generation")
+    return metadata, without(pod["spec"], "containers"), status.get("phase"), status.get("conditions")
+
+
 class SimulatedCluster:
     """A simulated cluster with an API server, controllers, kubelets and the scheduler.
 
@@ -471,8 +484,8 @@ class SimulatedCluster:
         """Roll back all object changes at the end of the block. Changed pending pods are requeued.
 
         The clock is not rolled back. The cost usually depends only on the number of changes. But the scheduler core is
-        rebuilt if a bound or nominated member of a pod group has changed, or an attempt, a binding or a preemption is
-        in flight, because the core has state about these that the objects do not show.
+        rebuilt if a bound or nominated member of a pod group has changed in more than its size, or an attempt, a
+        binding or a preemption is in flight, because the core has state about these that the objects do not show.
         """
         joining = self._joining
         failures = self.failures
@@ -491,16 +504,11 @@ class SimulatedCluster:
         server = self._server
         state = self._controllers.state
         is_busy = self._core.has_tasks or self.scheduler.has_attempts_in_flight
-        keeps_core = not is_busy and not any(map(self._is_placed_group_member, journal, journal.values(), strict=True))
+        replaced_keys = [key for key, entry in journal.items() if not _is_edited_in_place(entry, server.get(*key))]
+        keeps_core = not is_busy and not any(self._is_placed_group_member(key, journal[key]) for key in replaced_keys)
         restored = [(key, entry) for key, entry in journal.items() if entry is not None]
-        for key, entry in reversed(journal.items()):
-            obj = server.get(*key)
-            if not obj:
-                continue
-            can_restore_in_place = (
-                entry is not None and key.kind != "Pod" and entry.obj["metadata"]["uid"] == obj["metadata"]["uid"]
-            )
-            if not can_restore_in_place:
+        for key in reversed(replaced_keys):
+            if obj := server.get(*key):
                 server.remove(obj)
                 state.remove(key.kind, obj)
         restored.sort(key=lambda each: (queue_order(each[1]) if each[0].kind == "Pod" else -1, server.rank_of(each[1])))
