@@ -158,23 +158,23 @@ def test_each_of_many_causes_gets_a_remedy_before_any_gets_its_best(monkeypatch,
     }
 
 
-def test_the_kind_of_cause_with_the_shortest_search_comes_first(monkeypatch):
+def test_the_kind_of_cause_that_has_taken_the_least_time_comes_next(monkeypatch):
     def finding_none(_world, pod, *_):
         searched.append(pod.metadata.name[0])
         return (), search.SearchSummary()
 
     def now_s():
-        return sum(9 if name in "ab" else 1 for name in searched)
+        return sum(2.5 if name in "ab" else 1 for name in searched)
 
     searched = []
     large = (a_workload("Job", name, cpu="9", parallelism=2) for name in "ab")
-    elsewhere = (a_pod(name, nodeSelector={"pool": name}) for name in "cd")
+    elsewhere = (a_pod(name, nodeSelector={"pool": name}) for name in "cdef")
     world = ended(a_node("n", cpu="4"), *large, *elsewhere)
     monkeypatch.setattr("berth.tools.answers.procedure.find_remedies", finding_none)
     monkeypatch.setattr(cluster_copy_answers, "time", SimpleNamespace(monotonic=now_s))
     monkeypatch.setattr(cluster_copy_answers, "_SHORTEST_SEARCH_S", 1000)
     cluster_copy_answers.CopyAnswers(world, "test", SearchOptions(time_s=600)).about_many(world.waiting())
-    assert searched[:4] == ["a", "c", "d", "b"]
+    assert "".join(searched[:6]) == "acdebf"
 
 
 def contested_world(seed):

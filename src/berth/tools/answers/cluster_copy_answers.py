@@ -257,8 +257,9 @@ class CopyAnswers:
     def _with_first_remedies(self, examples: Sequence[Diagnosis], end_s: float) -> dict[str, Diagnosis]:
         """Find one remedy for each of many causes, before any search looks for the best. Omit causes that get none.
 
-        These searches share the work of hiding the pending pods. The kind of cause whose last search was the shortest
-        comes first, so that the most causes get a remedy. Groups come last, because their trials are slow.
+        These searches share the work of hiding the pending pods. So that the most causes get a remedy, the next search
+        is for the kind of cause that has taken the least time for its last remedy and since. Groups come last, because
+        their trials are slow.
         """
         world = self.world
         search = replace(self._search, depth=1, stops_at_first=True)
@@ -271,12 +272,16 @@ class CopyAnswers:
             while pending and (time_s := _share_s(end_s, len(pending), _SHORTEST_FIRST_SEARCH_S)) > 0:
                 example = min(pending.values(), key=lambda each: (each.group is not None, took_s[each.because.kind]))
                 del pending[example.pod]
+                kind = example.because.kind
                 start_s = time.monotonic()
                 if pod := world.pod(example.pod):
                     with competing.showing(PodWorkload(world, [pod]).waiting_uids()) as hidden:
-                        found[example.pod] = self._advised(example, time_s, replace(search, hidden=hidden))
-                took_s[example.because.kind] = time.monotonic() - start_s
-        return {key: each for key, each in found.items() if each.remedies}
+                        example = self._advised(example, time_s, replace(search, hidden=hidden))
+                if example.remedies:
+                    found[example.pod] = example
+                    took_s[kind] = 0.0
+                took_s[kind] += time.monotonic() - start_s
+        return found
 
     def _causes(self, pods: Sequence[Pod], end_s: float) -> list[CauseGroup]:
         dry_runs = self.world.scheduler.dry_runs()
