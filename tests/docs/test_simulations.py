@@ -114,10 +114,10 @@ def test_a_recipe_with_eight_pods_outlasts_an_eviction(file):
     assert "3 submitted, 3 started, 3 finished" in text
 
 
-def test_a_pod_of_kube_scheduler_reclaims_nothing():
+def test_the_note_admits_that_a_pod_of_kube_scheduler_reclaims():
     pod = manifest_of(a_pod("plain", namespace="speech"))
     pod["metadata"]["annotations"] = {"berth.dev/arrives-after": "10m"}
     pod["spec"]["containers"][0]["resources"] = {"limits": {"nvidia.com/gpu": 8}}
     text = in_guide("nodes.yaml teams.yaml pytorch.yaml -n vision --config scheduler.yaml", pod)
-    assert "speech/plain: No node has 8 nvidia.com/gpu free" in text
-    assert "Preempted" not in text
+    assert re.search("Preempted .*: vision/train", text)
+    assert "Here their new pods also follow the quotas" in text

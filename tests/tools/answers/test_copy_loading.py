@@ -131,12 +131,15 @@ QUOTA_RULES = {  # the objects, the pod's priority class, and whether Berth lets
 
 @pytest.mark.parametrize(("objects", "priority_class", "starts_with_berth"), QUOTA_RULES.values(), ids=QUOTA_RULES)
 def test_kube_scheduler_knows_no_queues(run, objects, priority_class, starts_with_berth):
-    def starts(scheduler):
+    def starts(scheduler, uid=None):
         pod = a_pod("p", cpu="2", priorityClassName=priority_class, schedulerName=scheduler)
+        if uid:
+            pod = merge_patch(pod, {"metadata": {"uid": uid}, "spec": {"priority": 9 * bool(priority_class)}})
         found = why(run, [HIGH, a_node("n"), *objects, pod], config={"profiles": [QUOTAS]})
         return found["because"]["kind"] in ("fits", "preemption")
 
-    assert (starts("berth"), starts("default-scheduler")) == (starts_with_berth, not starts_with_berth)
+    assert (starts("berth", "p"), starts("default-scheduler", "p")) == (starts_with_berth, not starts_with_berth)
+    assert starts("default-scheduler") == starts_with_berth, "the chart may still send a new pod to Berth"
 
 
 @pytest.mark.parametrize("source", ["objects.json", "made.dump"])

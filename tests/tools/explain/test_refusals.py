@@ -11,7 +11,8 @@ from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.answers.pod_names import Named
 from berth.tools.remedies.search import SearchOptions
 
-NODE = a_node("n", cpu="2", labels={"pool": "general"})
+ARCH = "kubernetes.io/arch"
+NODE = a_node("n", cpu="2", labels={"pool": "general", ARCH: "amd64"})
 FULL = NODE, a_pod("old", cpu="2")
 POLITE = an_object("scheduling.k8s.io/v1", "PriorityClass", "polite") | {"value": 10, "preemptionPolicy": "Never"}
 HIGH = an_object("scheduling.k8s.io/v1", "PriorityClass", "high") | {"value": 10}
@@ -47,7 +48,7 @@ DECISIVE = {
         [*FULL, polite()],
         {},
         "it may not preempt pods of lower priority, because its PriorityClass polite has preemptionPolicy Never;",
-        "use a PriorityClass that may preempt, which evicts old",
+        "if the pod should evict old, give it a PriorityClass that may preempt",
     ),
     "preemption is off": (
         [*FULL, a_pod("p", cpu="1", priorityClassName="high")],
@@ -66,6 +67,12 @@ DECISIVE = {
         {"event": AT_MAXIMUM},
         "cluster-autoscaler adds no node",
         "raise the maximum size",
+    ),
+    "its node group may only be tainted": (
+        [NODE, a_pod("p", nodeSelector={"pool": "gpu"})],
+        {"event": (NO_MATCH[0], f"{NO_MATCH[1]}, 1 node(s) had untolerated taint {{sku: gpu}}")},
+        "cluster-autoscaler adds no node",
+        "create a node group with the label pool=gpu; or tolerate the taint",
     ),
     "its node group is missing": (
         [NODE, a_pod("p", nodeSelector={"pool": "notebooks"})],
@@ -93,6 +100,7 @@ ROUTINE = {
     "it is too large for an equal node": ([NODE, a_pod("p", cpu="3")], {"event": AT_MAXIMUM}),
     "its selector has a typo": ([NODE, a_pod("p", nodeSelector={"pool": "genral"})], {"event": NO_MATCH}),
     "its node group exists, but is too small": ([NODE, a_pod("p", nodeSelector={"pool": "b"})], {"event": TOO_SMALL}),
+    "no machine has its architecture": ([NODE, a_pod("p", nodeSelector={ARCH: "x86_64"})], {"event": NO_MATCH}),
     "it lacks a toleration": ([NODE, TAINTED, a_pod("p", nodeSelector={"pool": "special"})], {"event": NO_MATCH}),
 }
 

@@ -6,17 +6,20 @@ from berth.api.pod import Pod
 class ProfileOwners:
     """A copy of a cluster has profiles for other schedulers too, so that their pods get nodes.
 
-    Both sets are empty in a running scheduler. Get the instance with `Cluster.attached`.
+    The sets are empty in a running scheduler. Get the instance with `Cluster.attached`.
 
     Attributes:
         of_kube_scheduler: the profiles that stand for kube-scheduler. It reads none of Berth's annotations and
             settings, and knows no queues.
         assumed: the profiles that no known configuration of Berth has. They may belong to any scheduler.
+        admitted: the UIDs of the pending pods that exist in the real cluster. Their scheduler is final, while the
+            chart's admission policy may still send a new pod in a queue's namespace to Berth.
     """
 
     def __init__(self, _cluster: object) -> None:
         self.of_kube_scheduler = frozenset[str]()
         self.assumed = frozenset[str]()
+        self.admitted = frozenset[str]()
 
     def is_for_kube_scheduler(self, pod: Pod) -> bool:
         return pod.spec.scheduler_name in self.of_kube_scheduler

@@ -117,6 +117,7 @@ class SimulatedScheduler:
         owners = self.cluster.attached(ProfileOwners)
         owners.assumed = effective.assumed_profiles
         owners.of_kube_scheduler = effective.profiles_of_kube_scheduler
+        owners.admitted = effective.admitted_pods
         self.scheduler = Scheduler(
             replace(config, extenders=tuple(replace(each, **_NO_VERBS) for each in config.extenders)),
             effective.features,

@@ -158,7 +158,9 @@ class CopyAnswers:
             missing += filter(None, [cause or (None if keys else no_pods(workload, self.world.all))])
         for named in (each for each in names if each.kind == "Workload"):
             missing += filter(None, [refused_workload(self._kueue_workload(named), self._quotes.kueue)])
-        if not (keys or rejected or classless) and (refusals_of(self.world, names) or not missing):
+        if not (keys or rejected) and (refusals_of(self.world, names) or not missing):
+            if classless:
+                raise InputError(" ".join(f"{each.cause} {each.remedy}" for each in classless.values()))
             raise no_pods_error(self.world, names[0])
 
         def is_wanted(pod: Pod) -> bool:

@@ -41,7 +41,10 @@ def for_sources(effective: EffectiveConfig, snapshot: Snapshot, emulated_version
     """Adapt the configuration to what the *snapshot* has and lacks, with a note for each change."""
     named = {str(_pod_spec(each).get("schedulerName")) for each in snapshot.objects}
     effective = with_default_rules(effective, [name for name in WITH_DEFAULT_FILTERS if name in named], snapshot)
-    effective = replace(effective, notes=(*effective.notes, *version_notes(effective, snapshot, emulated_version)))
+    notes = *effective.notes, *version_notes(effective, snapshot, emulated_version)
+    pending = (each for each in snapshot.objects if each["kind"] == "Pod" and not _pod_spec(each).get("nodeName"))
+    admitted = frozenset(filter(None, (each["metadata"].get("uid") for each in pending)))
+    effective = replace(effective, notes=notes, admitted_pods=admitted)
     return _without_blind_filters(effective, snapshot)
 
 
@@ -144,7 +147,7 @@ def with_default_rules(effective: EffectiveConfig, names: Collection[str], snaps
     config = replace(effective.config, profiles=(*own, *(replace(default, scheduler_name=name) for name in names)))
     note = f"The pods of {listed(names)} get the default rules here. That scheduler may prefer other nodes."
     of_kube_scheduler = set(names) & set(WITH_DEFAULT_FILTERS)
-    note += "" if of_kube_scheduler.issuperset(names) else _quota_caveat(effective)
+    note += quota_caveat(effective)
     effective = replace(
         effective,
         config=config,
@@ -155,14 +158,16 @@ def with_default_rules(effective: EffectiveConfig, names: Collection[str], snaps
     return _without_blind_filters(effective, snapshot)
 
 
-def _quota_caveat(effective: EffectiveConfig) -> str:
+def quota_caveat(effective: EffectiveConfig) -> str:
     """Return the sentence that a note on an added default profile needs if quotas are on, or else an empty string.
 
     All profiles of one scheduler share its preemption policy, so the pods of the added profile reclaim quota too.
     """
     if not any("CapacityScheduling" in each.enabled_names() for each in effective.config.profiles):
         return ""
-    return " Here those pods can also reclaim quota, but in a real cluster their scheduler ignores Berth's quotas."
+    return (
+        " Here their new pods also follow the quotas and can reclaim, which holds only for pods that are sent to Berth."
+    )
 
 
 def _without_blind_filters(effective: EffectiveConfig, snapshot: Snapshot) -> EffectiveConfig:

@@ -20,6 +20,7 @@ from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.configs.config_loading import load_config, registry_of
 from berth.tools.copies.assumed_config import (
     for_sources,
+    quota_caveat,
     schedulers_with_gangs,
     with_assumed_plugins,
 )
@@ -96,6 +97,7 @@ def config_of_copy(rules: Rules, snapshot: Snapshot, file: str | None = None) ->
     (default,) = default_config(effective.row, effective.features.gates).profiles
     added = [replace(default, scheduler_name=name) for name in sorted(names - {it.scheduler_name for it in own})]
     note = f"{file} has no profile {DEFAULT_SCHEDULER_NAME}, so the pods of that scheduler get the default plugins."
+    note += quota_caveat(effective)
     if own and any(map(is_from_table, snapshot.objects)):
         note += f" This does not affect the jobs of a CSV file, which use the profile {own[0].scheduler_name}."
     notes = (note,) if added and file not in ("", DEFAULT_CONFIG) else assumed.notes[len(snapshot.notes) :]

@@ -49,5 +49,5 @@ class Misplacement(NamedTuple):
     unsuitable_nodes: frozenset[str] = frozenset()
 
 
-RECREATE: Final = SpecEdit("restart", "delete the pod, so that its replacement is scheduled afresh", {})
+RECREATE: Final = SpecEdit("restart", "if the pod should move, delete it, so that its replacement is scheduled", {})
 ONLY_AT_SCHEDULING: Final = "the rule counts only while the scheduler places a pod"

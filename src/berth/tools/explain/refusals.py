@@ -24,6 +24,7 @@ from berth.tools.explain.messages.events import AutoscalerAnswer
 from berth.tools.explain.messages.last_attempt import PREEMPTION_IS_OFF
 from berth.tools.explain.messages.scale_up_refusals import (
     blames_labels,
+    blames_taints,
     blames_volumes,
     fix_for_empty_pool,
     reached_limit,
@@ -43,6 +44,10 @@ _SOLVED_BY_NEW_NODE: Final[tuple[CauseKind, ...]] = (
     "last-attempt",
 )
 _LABEL_VALUE: Final = re.compile(r"[^\s!=]+(=| in )")
+# No node group can have an architecture such as x86_64, or a region as its zone.
+_MAY_BE_INVALID: Final = re.compile(
+    r"(beta\.)?kubernetes\.io/(arch|os)=(?!(amd64|arm64|ppc64le|s390x|linux|windows)$)|topology\.|failure-domain\."
+)
 _MOST_TRIED: Final = 8  # nodes; scheduling pauses meanwhile
 
 
@@ -64,7 +69,7 @@ def _of_policy(pod: Pod, dry_runs: DryRunScheduler, viewer: Viewer) -> Finding |
     name = pod.spec.priority_class_name
     rule = f"{f'its PriorityClass {name}' if name else 'it'} has preemptionPolicy Never"
     names = listed(viewer.pod(each.pod, pod.metadata.namespace) for each in victims)
-    advice = f"use a PriorityClass that may preempt, which evicts {names}; or wait, if it is not meant to evict pods"
+    advice = f"if the pod should evict {names}, give it a PriorityClass that may preempt; otherwise wait"
     return Finding(f"it may not preempt pods of lower priority, because {rule}", advice)
 
 
@@ -119,7 +124,9 @@ def _of_missing_group(found: Diagnosis, answer: AutoscalerAnswer) -> Finding | N
     else:
         return None
     advice = f"create a {group} with {wanted}"
-    if not answer.is_karpenter:
+    if blames_taints(message):  # that check comes first, so such a group may match the pod
+        advice += f"; or tolerate the taint that the autoscaler reports, if that {group} is meant"
+    elif not answer.is_karpenter:
         advice += "; if one exists, check that the autoscaler manages it, and that its node template declares this"
     return Finding(f"none of its {group}s suits the pod", advice)
 
@@ -128,6 +135,8 @@ def _lacks_only_label(found: Diagnosis) -> bool:
     """Return True if the pod selects a label value, and the nodes that have it are full or do not exist."""
     because = found.because
     selects_value = because.kind == "label" and bool(_LABEL_VALUE.match(because.subject))
+    if _MAY_BE_INVALID.match(because.subject):
+        return False
     no_node_matches = all(any(each.plugin == "NodeAffinity" for each in kind.no) for kind in found.nodes)
     return selects_value and (no_node_matches or because.free is not None)
 

@@ -14,9 +14,10 @@ from testkit.bound_pods import (
     running,
     spread,
 )
+from testkit.live import manifests
 from testkit.worlds import a_budget, world_of
 
-from berth.api.json_objects import without
+from berth.api.json_objects import merge_patch, without
 from berth.api.node import Taint
 from berth.testing import a_pod
 from berth.tools.answers.cluster_copy_answers import CopyAnswers
@@ -128,7 +129,7 @@ FOUND = {
         "aa",
         anti_affinity(WEB, is_required=True),
         "forbids that",
-        "delete the pod",
+        "if the pod should move, delete it",
     ),
     "a preferred pod affinity has lost": (
         [*PLAIN, CACHE],
@@ -142,7 +143,7 @@ FOUND = {
         "a",
         pod_rule("podAffinity", {"app": "cache"}, is_required=True),
         "demands one",
-        "delete the pod",
+        "if the pod should move, delete it",
     ),
     "a preferred node affinity has lost": (
         DISKS,
@@ -178,7 +179,7 @@ FOUND = {
         "a",
         {"nodeSelector": {"disk": "ssd"}},
         "its node selector disk=ssd",
-        "delete the pod",
+        "if the pod should move, delete it",
     ),
     "the template has a node": (
         DISKS,
@@ -187,7 +188,13 @@ FOUND = {
         "sets nodeName",
         "remove nodeName",
     ),
-    "a taint came later": (DEDICATED, "b", {}, "does not tolerate the taint team=shop", "delete the pod"),
+    "a taint came later": (
+        DEDICATED,
+        "b",
+        {},
+        "does not tolerate the taint team=shop",
+        "if the pod should move, delete it",
+    ),
     "a toleration does not attract": (
         DEDICATED,
         "a",
@@ -200,13 +207,6 @@ FOUND = {
         "a",
         EVERY_TAINT,
         "the control plane node a",
-        "remove the toleration",
-    ),
-    "every taint includes a cordon": (
-        [node("a", unschedulable=True), node("b")],
-        "a",
-        EVERY_TAINT,
-        "is cordoned",
         "remove the toleration",
     ),
 }
@@ -237,6 +237,7 @@ ORDINARY = {
     "a toleration of the control plane": (CONTROL_PLANE, "b", tolerates("node-role.kubernetes.io/control-plane")),
     "a node that is not ready": (tainted("node.kubernetes.io/not-ready"), "b", {}),
     "a cordoned node": ([node("a", unschedulable=True), node("b")], "a", {}),
+    "every taint, on a node that was cordoned": ([node("a", unschedulable=True), node("b")], "a", EVERY_TAINT),
     "on its dedicated node": (DEDICATED, "b", tolerates("team")),
     "every taint, on an open node": (CONTROL_PLANE, "b", EVERY_TAINT),
     "every taint, to reach the selected node": (CONTROL_PLANE, "a", {**EVERY_TAINT, "nodeSelector": {HOST: "a"}}),
@@ -261,6 +262,27 @@ def test_an_ordinary_pod_gets_no_finding(nodes, places, spec):
 
 def test_a_daemon_set_may_tolerate_every_taint():
     assert answer(running(CONTROL_PLANE, "ab", EVERY_TAINT, kind="DaemonSet")).finding is None
+
+
+def test_a_daemon_set_may_have_alternative_terms():
+    nodes = [node("a", {"gpu": "yes"}), node("b", {"gpu": "yes", "pci": "yes"})]
+    spec = {"affinity": {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term("gpu", "yes"), term("pci", "yes")]}}}}
+    assert answer(running(nodes, "ab", spec, kind="DaemonSet")).finding is None
+
+
+@pytest.mark.parametrize(
+    ("others", "owner", "advice"),
+    [
+        ([node("b")], "ReplicaSet", "if the pod should move"),
+        ([node("b")], "Job", "leave the pod there, because a deletion would lose its work"),
+        ([], "ReplicaSet", "leave the pod there, because no other node would take its replacement"),
+    ],
+)
+def test_a_pod_on_a_node_that_was_tainted_later_is_deleted_only_without_harm(others, owner, advice):
+    tainted = node("a", taints=[Taint(key="maintenance", effect="NoSchedule")])
+    owners = [{"apiVersion": "v1", "kind": owner, "name": "web", "uid": "web", "controller": True}]
+    pod = merge_patch(manifests.a_pod("web-0", nodeName="a"), {"metadata": {"uid": "p", "ownerReferences": owners}})
+    assert answer(world_of(tainted, *others, pod)).finding.advice.startswith(advice)
 
 
 def test_a_rule_without_a_symptom_is_one_note():

@@ -19,9 +19,9 @@ def waits(reason, message):
     return {"phase": "Pending", "containerStatuses": [container]}
 
 
-def crashes(exit_code, message="", **times):
+def crashes(exit_code, message="", **more):
     state = {"waiting": {"reason": "CrashLoopBackOff"}}
-    last = {"terminated": {"exitCode": exit_code, "message": message, **times}}
+    last = {"terminated": {"exitCode": exit_code, "message": message, **more}}
     return {
         "phase": "Running",
         "containerStatuses": [{"name": "main", "restartCount": 7, "state": state, "lastState": last}],
@@ -87,6 +87,8 @@ def test_a_daemon_set_leaves_the_unsuitable_node():
         (PROCESSORS, "a", crashes(255)),
         (PROCESSORS, "aab", crashes(255)),
         (PROCESSORS, "b", AT_ONCE),
+        (PROCESSORS, "ab", crashes(255, startedAt="2025-12-28T00:00:00Z", finishedAt="2026-01-01T00:00:00Z")),
+        (PROCESSORS, "ab", crashes(255, reason="Unknown")),
     ],
     ids=[
         "all nodes are alike",
@@ -94,6 +96,8 @@ def test_a_daemon_set_leaves_the_unsuitable_node():
         "nothing to compare",
         "a replica runs on the same architecture",
         "a crash on the usual platform",
+        "it has run for days",
+        "its node has rebooted",
     ],
 )
 def test_the_node_is_not_blamed_without_evidence(nodes, places, status):

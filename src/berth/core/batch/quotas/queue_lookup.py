@@ -95,8 +95,9 @@ class QueueLookup:
         return leaf if is_chosen or not default else default
 
     def ignores_queues(self, pod: Pod) -> bool:
-        """Return True for a pending pod of kube-scheduler in a copy of a cluster. Only its bound pods count."""
-        return self._profile_owners.is_for_kube_scheduler(pod) and not pod.spec.node_name
+        """Return True for a pod that really waits for kube-scheduler, in a copy of a cluster. Once bound, it counts."""
+        owners = self._profile_owners
+        return owners.is_for_kube_scheduler(pod) and pod.uid in owners.admitted and not pod.spec.node_name
 
     def keys_of(self, pod: Pod, leaf: str) -> tuple[Hashable, ...]:
         """Return the index keys of the objects that determine a pod's tenant queue: queues, its PodGroup and namespace.

@@ -72,9 +72,11 @@ class Preemptions:
         """Return True if the configuration enables preemption, or if *pod* has a system-critical priority.
 
         The pod's own `preemptionPolicy` is not checked, and may still forbid it. In a copy of a cluster, the
-        configuration does not apply to kube-scheduler's pods.
+        configuration does not apply to kube-scheduler's pods, unless a queue covers them.
         """
-        return self.is_enabled or pod.priority >= SYSTEM_CRITICAL or self._owners.is_for_kube_scheduler(pod)
+        if self.is_enabled or pod.priority >= SYSTEM_CRITICAL:
+            return True
+        return self._owners.is_for_kube_scheduler(pod) and not self.policy.has_queue(pod)
 
     def capped_grace_s(self, victim: Pod, *, is_reclaimed: bool) -> int | None:
         """Return the grace period to request in the deletion of *victim*, or None if the victim keeps its own.

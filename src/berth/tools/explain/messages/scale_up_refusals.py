@@ -89,6 +89,10 @@ def blames_labels(message: str) -> bool:
     return bool(_OF_LABELS.search(message)) and not _OF_SIZES.search(message)
 
 
+def blames_taints(message: str) -> bool:
+    return bool(re.search("untolerated taint|had taint|did not tolerate", message))
+
+
 def blames_volumes(message: str) -> bool:
     return bool(_OF_VOLUMES.search(message))
 

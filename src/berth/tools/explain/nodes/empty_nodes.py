@@ -26,7 +26,8 @@ type ExceededNodes = Mapping[str, frozenset[int]]
 
 
 def has_limit_rejections(verdicts: Verdicts) -> bool:
-    return VOLUME_LIMITS in verdicts.codes or DEVICES in verdicts.codes
+    """Return False too if the pod is rejected for all nodes at once, as for a missing claim."""
+    return not verdicts.of_pod and (VOLUME_LIMITS in verdicts.codes or DEVICES in verdicts.codes)
 
 
 def exceeded_nodes(dry_runs: DryRunScheduler, verdicts: Verdicts) -> ExceededNodes:

@@ -79,6 +79,11 @@ class BoundPod:
         """The manifest with the pod's template. It is empty if unknown."""
         return self._find_workload() or {}
 
+    @property
+    def belongs_to_node(self) -> bool:
+        """True for the pod of a DaemonSet, and for a static pod. No other node is an alternative for it."""
+        return any(each.kind in ("DaemonSet", "Node") for each in self.pod.metadata.owner_references)
+
     @cached_property
     def nodes(self) -> list[Node]:
         table = self.cluster.table

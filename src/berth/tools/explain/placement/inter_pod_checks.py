@@ -44,7 +44,8 @@ def unusable_topology_key(bound: BoundPod, rule: InterPodRule) -> Iterator[Mispl
     scope = "" if len(bound.allowed_nodes) == len(bound.nodes) else " that it may use"
     fault = f"no node{scope} has the label" if is_missing else f"all nodes{scope} have the same value of"
     clause = f"its {rule.title} has no effect, because {fault} {rule.key}"
-    similar = (each for each in bound.node.metadata.labels if is_missing and is_key_typo(rule.key, each))
+    visible = bound.node.metadata.labels if bound.viewer.sees_nodes else ()
+    similar = (each for each in visible if is_missing and is_key_typo(rule.key, each))
     key = next(similar, HOSTNAME)
     edit = SpecEdit("typo", f"change the topologyKey from {rule.key} to {key}", {(*rule.path, "topologyKey"): key})
     if rule.kind == "affinity":

@@ -62,7 +62,7 @@ def violated_node_selector(bound: BoundPod) -> Iterator[Misplacement]:
 
 def untolerated_taint(bound: BoundPod) -> Iterator[Misplacement]:
     """Find a lasting taint of the pod's node that the pod does not tolerate."""
-    if bound.node is None or not bound.viewer.sees_nodes or _belongs_to_node(bound):
+    if bound.node is None or not bound.viewer.sees_nodes:
         return
     lasting = (each for each in repelling_taints(bound.node.spec) if not is_temporary_taint(each.key))
     untolerated = (each for each in lasting if each.effect == NO_SCHEDULE and not bound.info.tolerations.cover(each))
@@ -89,10 +89,12 @@ def blanket_toleration(bound: BoundPod) -> Misplacement | None:
     """Describe a toleration without a key, if the pod needs it for its node, and other nodes would do without it."""
     tolerations = bound.pod.spec.tolerations
     indexes = [index for index, each in enumerate(tolerations) if _is_blanket(each)]
-    if not indexes or bound.node is None or not bound.viewer.sees_nodes or _belongs_to_node(bound):
+    if not indexes or bound.node is None or not bound.viewer.sees_nodes or bound.belongs_to_node:
         return None
     specific = Tolerations(each for each in tolerations if not _is_blanket(each))
-    lasting = (each for each in repelling_taints(bound.node.spec) if each == CORDON or not is_temporary_taint(each.key))
+    lasting = (
+        each for each in repelling_taints(bound.node.spec) if each != CORDON and not is_temporary_taint(each.key)
+    )
     taint = next((each for each in lasting if bound.info.tolerations.cover(each) and not specific.cover(each)), None)
     if taint is None or not any(all(map(specific.cover, repelling_taints(each.spec))) for each in bound.allowed_nodes):
         return None
@@ -106,21 +108,16 @@ def _is_blanket(toleration: Toleration) -> bool:
     return not toleration.key and toleration.operator == "Exists"
 
 
-def _belongs_to_node(bound: BoundPod) -> bool:
-    """Return True for the pod of a DaemonSet, and for a static pod."""
-    return any(each.kind in ("DaemonSet", "Node") for each in bound.pod.metadata.owner_references)
-
-
 def _closed_node_text(bound: BoundPod, taint: Taint) -> str:
     if taint.key in CONTROL_PLANE_TAINTS:
         return f"the control plane node {bound.node_name}"
-    return f"{bound.node_name}, which {'is cordoned' if taint == CORDON else f'has the taint {taint_text(taint)}'}"
+    return f"{bound.node_name}, which has the taint {taint_text(taint)}"
 
 
 def toleration_without_selector(bound: BoundPod) -> Iterator[Misplacement]:
     """Find a pod that tolerates the taint of one pool of dedicated nodes, but neither selects nor uses the pool."""
     named = [each for each in bound.pod.spec.tolerations if each.key and not is_temporary_taint(each.key)]
-    if not named or bound.node is None or not bound.viewer.sees_nodes or _belongs_to_node(bound) or _steers(bound):
+    if not named or bound.node is None or not bound.viewer.sees_nodes or _steers(bound):
         return
     tolerations = Tolerations(named)
     taints = set(filter(tolerations.cover, {taint for node in bound.allowed_nodes for taint in node.spec.taints}))
@@ -137,8 +134,8 @@ def toleration_without_selector(bound: BoundPod) -> Iterator[Misplacement]:
     condition = ", if the pod should run only there"
     yield Misplacement(
         _TOLERATIONS,
-        "a toleration allows these nodes, but does not attract the pod",
-        f"is on {bound.node_name}, and not on a node with the taint {taint_text(taint)}, which it tolerates",
+        "its toleration allows these nodes, but does not attract the pod",
+        f"is on {bound.node_name}, outside the nodes with the taint {taint_text(taint)}",
         "dedicated nodes",
         "" if label else f"give these nodes a label, and add a node selector for it{condition}",
         (selector_edit(bound.pod, *label, condition),) if label else (),
@@ -183,7 +180,7 @@ def alternative_terms(bound: BoundPod) -> Iterator[Misplacement]:
 def unmet_preference(bound: BoundPod) -> Iterator[Misplacement]:
     """Find a term of preferred node affinity that outweighs all terms which the pod's node matches."""
     preferences = _preferences(bound)
-    if bound.node is None or len(preferences) > _MOST_TERMS or _belongs_to_node(bound):
+    if bound.node is None or len(preferences) > _MOST_TERMS:
         return
     terms = [compile_term(each.preference, "") for each in preferences]
     own_weight = sum(each.weight for each, term in zip(preferences, terms, strict=True) if _matches(term, bound.node))

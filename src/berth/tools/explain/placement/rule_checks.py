@@ -39,8 +39,9 @@ _OF_INTER_POD_RULE: Final = (
 )
 _OF_PREFERRED_NODES: Final = (node_checks.unmet_preference, node_checks.toleration_without_selector)
 _MOST_RULES: Final = 8  # of one pod; each may read thousands of pods and nodes, and more would stall the leader
+_OF_SERVICES: Final = ("ReplicaSet", "StatefulSet", "ReplicationController")  # any other owner may be a batch job
 _UNPIN: Final = SpecEdit("drop", "remove nodeName from the pod template", {("nodeName",): None})
-_RECREATE_BARE: Final = RECREATE._replace(text="create the pod again without nodeName, so that it is scheduled afresh")
+_RECREATE_BARE: Final = RECREATE._replace(text="if the pod should move, create it again, and set no nodeName")
 
 
 def misplacements(bound: BoundPod) -> Iterator[Misplacement]:
@@ -59,7 +60,7 @@ def misplacements(bound: BoundPod) -> Iterator[Misplacement]:
 
 def with_ineffective_rule(found: Diagnosis, bound: BoundPod) -> Diagnosis:
     """Add the main rule without effect to the diagnosis of a bound pod that has no other problem."""
-    if found.state != "bound" or found.finding or bound.pod.metadata.deletion_timestamp:
+    if found.state != "bound" or found.finding or bound.pod.metadata.deletion_timestamp or bound.belongs_to_node:
         return found
     notes = list[str]()
     for main in misplacements(bound):
@@ -73,7 +74,19 @@ def _with_cause(found: Diagnosis, bound: BoundPod, main: Misplacement) -> Diagno
     if section(section(section(bound.workload, "spec"), "template"), "spec").get("nodeName"):
         clause = "its template sets nodeName, which bypasses the scheduler"
         main = Misplacement("nodeName", clause, main.symptom, main.goal, edits=(_UNPIN,))
+    elif RECREATE in main.edits and (harm := _harm_of_deletion(found, bound)):
+        edits = tuple(each for each in main.edits if each != RECREATE)
+        main = main._replace(edits=edits, advice=main.advice if edits else f"leave the pod there, because {harm}")
     elif not bound.pod.metadata.controller_uid:
         main = main._replace(edits=tuple(_RECREATE_BARE if each == RECREATE else each for each in main.edits))
     finding = Finding(main.clause, main.advice or main.edits[0].text, main.symptom, main.evidence)
     return replace(with_finding(found, finding, Because(INEFFECTIVE_RULE, subject=main.subject)), misplacement=main)
+
+
+def _harm_of_deletion(found: Diagnosis, bound: BoundPod) -> str:
+    """Return why the pod should not be deleted in order to move it, or "" if no reason is known."""
+    controllers = {each.kind for each in bound.pod.metadata.owner_references if each.controller}
+    if controllers.difference(_OF_SERVICES) or bound.cluster.group_of(bound.pod):
+        return "a deletion would lose its work, and may fail its job"
+    other_places = sum(each.count - (bound.node_name in each.names) for each in found.nodes if not each.no)
+    return "no other node would take its replacement" if found.nodes and not other_places else ""

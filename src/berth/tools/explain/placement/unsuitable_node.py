@@ -4,9 +4,10 @@ Example: a Linux image cannot be pulled on a Windows node. The kubelet's message
 only has to stay off the Windows nodes.
 """
 
+import math
 import re
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -14,6 +15,7 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, items, section
 from berth.api.node import Node
 from berth.api.pod import Pod
+from berth.core.cluster.pod_deadlines import seconds_of
 from berth.tools.explain.cause_sentences import NOT_STARTED, cause_text
 from berth.tools.explain.diagnosis import Diagnosis, with_evidence, with_finding
 from berth.tools.explain.document import Because, Finding, UsualFix
@@ -31,6 +33,7 @@ Lookup = Callable[[str, str, str], JsonObject | None]
 _OS: Final = "kubernetes.io/os"
 _ARCH: Final = "kubernetes.io/arch"
 _USUAL_PLATFORM: Final = {(_OS, "linux"), (_ARCH, "amd64")}
+_AT_ONCE_S: Final = 1.0  # the times in a status have whole seconds
 _MOST_READ: Final = 4000  # characters of a pod's messages; its program can write them
 _EXEC_FAILURES: Final = (126, 132, 255)  # the exit codes of a program that the processor cannot execute
 _OF_PLATFORM: Final = re.compile(
@@ -200,10 +203,17 @@ def _messages(manifest: JsonObject) -> list[str]:
     return [each.message for each in stopped_states(manifest) if each.message]
 
 
+def _failed_executions(manifest: JsonObject) -> Iterator[float | None]:
+    """Yield the run time in seconds, if it is known, of each container that may not have been executable at all."""
+    for each in stopped_states(manifest):
+        if each.exit_code in _EXEC_FAILURES and each.reason != "Unknown":  # as after a reboot of the node
+            has_times = each.started_at and each.finished_at
+            yield seconds_of(each.finished_at, math.inf) - seconds_of(each.started_at, 0.0) if has_times else None
+
+
 def _fails_to_execute(manifest: JsonObject) -> bool:
-    return any(each.exit_code in _EXEC_FAILURES for each in stopped_states(manifest))
+    return any(run_s is None or run_s <= _AT_ONCE_S for run_s in _failed_executions(manifest))
 
 
 def _fails_at_once(manifest: JsonObject) -> bool:
-    failures = (each for each in stopped_states(manifest) if each.exit_code in _EXEC_FAILURES)
-    return any(each.started_at and each.started_at == each.finished_at for each in failures)
+    return any(run_s is not None and run_s <= _AT_ONCE_S for run_s in _failed_executions(manifest))
