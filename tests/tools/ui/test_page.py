@@ -336,6 +336,19 @@ async def test_reserved_gpus_are_never_called_free(browser, busy):
         await page.locator("#job-table").get_by_role("link", name="job/depth").click()  # it may bypass the reservation
         await expect(page.locator("#details")).to_contain_text("at most 6 idle")
         assert not re.search(r"6 free|free is 6|are free", await page.inner_text("main"))
+        await page.evaluate("location.hash = 'node=gpu-14'")
+        await expect(page.locator("#details tr", has_text=GPU).first.locator("td")).to_have_text([GPU, "8", "0", "6"])
+        await expect(page.locator("#details")).to_contain_text("Resources are reserved for job/navigate.")
+        assert "free is 6" not in await page.text_content("#data"), "in the answers about the other members"
+
+
+async def test_a_simulation_has_the_dates_of_its_jobs_and_one_value_for_a_wait(browser, busy):
+    async with opened(browser, busy) as page:
+        await expect(page.locator("#job-table tr", has_text="job/navigate")).to_contain_text("1h30m")  # it was evicted
+        await expect(page.locator("#job-table tr", has_text="job/embed").first).to_contain_text("2h30m")
+        assert "oldest wait" not in await page.inner_text("main")
+        dates = set(re.findall(r" (2026-\d\d-\d\d)T", await page.text_content("#data")))
+        assert dates == {"2026-03-02"}
 
 
 async def test_a_queue_says_what_its_percentages_mean(browser, busy):

@@ -6,15 +6,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from berth.api.meta import PodKey
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import LAST_DECISIONS, PastDecision
 from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.remedies.search import SearchOptions
+from berth.tools.reports.simulated_times import in_users_time
 from berth.tools.reports.teams_text import main_device
 from berth.tools.simulate.results import RunResult, Simulation
 from berth.tools.ui.cluster_copy_data import last_bindings, state_of
-from berth.tools.ui.documents import PageState, SavedPage, SavedRun, pod_answer, pod_use
+from berth.tools.ui.documents import PageState, PodAnswer, SavedPage, SavedRun, WaitingCause, pod_answer, pod_use
 from berth.tools.ui.page_files import page_html
 from berth.tools.ui.simulation_summary import device_history, summarize
 
@@ -52,8 +54,15 @@ def _simulated(answers: CopyAnswers, run: RunResult, device: str) -> SavedRun:
     decisions = [PastDecision(each.at_s, "preempted", each.pod, each.node) for each in run.preempted]
     decisions += (PastDecision(each.at_s, "bound", each.pod, each.node) for each in run.bound)
     state = replace(page_state(answers), decisions=sorted(decisions, key=lambda each: each.at_s)[-LAST_DECISIONS:])
-    found = answers.about_many([pod for each in state.causes if (pod := answers.world.pod(each.pods[0]))])
-    saved = _saved(answers, replace(state, notes=()), (each.example for each in found.causes))  # the summary has them
+    saved = _saved(answers, replace(state, notes=()), ())  # the summary has the notes
+    # The search comes last, because its trials may end the simulation's reservations.
+    world = answers.world
+    pods = {pod.key: pod for each in state.causes if (pod := world.pod(each.pods[0]))}
+    examples = (each.example for each in answers.about_many(list(pods.values())).causes)
+    searched = {each.pod: pod_answer(each, pod_use(world.cluster, pods[PodKey(each.pod)])) for each in examples}
+    answered = in_users_time({**saved.answers, **searched}, dict[str, PodAnswer], world.source)
+    causes = in_users_time(list(state.causes), list[WaitingCause], world.source)
+    saved = replace(saved, state=replace(saved.state, causes=causes), answers=answered)
     devices = device_history(run, device)
     return replace(saved, name=run.config, before=run.before.nodes, timeline=run.timeline, devices=devices)
 

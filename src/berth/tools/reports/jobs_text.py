@@ -131,7 +131,7 @@ def _pod_count(job: JobEntry) -> int:
 
 def _age(job: JobEntry, now_s: float) -> str:
     try:
-        return duration_text(now_s - parse_time(job.created).timestamp())
+        return duration_text(now_s - parse_time(job.submitted or job.created).timestamp())
     except ValueError:  # a file may have any text there
         return "?"
 

@@ -4,10 +4,12 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
+from msgspec.structs import replace
+
 from berth.api.requests import CPU, MEMORY, PODS, quantity_text
 from berth.tools.explain.formatting import counted, quantity_like, resource_text
 from berth.tools.reports.terminal import table
-from berth.tools.simulate.results import ClusterUse, FreeResource, RoomForPods, RunResult
+from berth.tools.simulate.results import ClusterUse, FreeResource, NodeUse, RoomForPods, RunResult
 
 _MAX_AMOUNTS: Final = 4  # that are listed with their nodes; more do not fit on a line
 
@@ -27,7 +29,27 @@ def in_demand(*uses: ClusterUse) -> list[str]:
 
 
 def totals_of(use: ClusterUse, resource: str) -> FreeResource:
-    return next((each for each in use.resources if each.resource == resource), FreeResource(resource, 0, 0, 0))
+    """Return the totals of a resource. Reserved devices do not count as free."""
+    totals = next((each for each in use.resources if each.resource == resource), FreeResource(resource, 0, 0, 0))
+    if not (reserved := _reserved(use, resource)):
+        return totals
+    largest = max(_unreserved(each, resource) for each in use.nodes if not each.cordoned)
+    return replace(totals, free=totals.free - reserved, largest=largest)
+
+
+def free_text(node: NodeUse, resource: str) -> str:
+    if resource not in node.free:
+        return "-"
+    reserved = node.reserved.get(resource)
+    return cell_text(resource, _unreserved(node, resource)) + (f" (+{reserved} reserved)" if reserved else "")
+
+
+def _unreserved(node: NodeUse, resource: str) -> int:
+    return node.free.get(resource, 0) - node.reserved.get(resource, 0)
+
+
+def _reserved(use: ClusterUse, resource: str) -> int:
+    return sum(each.reserved.get(resource, 0) for each in use.nodes if not each.cordoned)
 
 
 def _headroom_of_waiting(run: RunResult) -> RoomForPods | None:
@@ -57,6 +79,8 @@ def resource_facts(run: RunResult) -> Iterator[tuple[str, str]]:
     """Yield labelled rows on how the free resources are spread over the nodes, and on the total requests."""
     for name in in_demand(run.after):
         yield f"Free {resource_text(name)}", _per_node(run.after, name)
+        if reserved := _reserved(run.after, name):
+            yield f"Reserved {resource_text(name)}", f"{reserved} idle, which only the jobs with a reservation may use"
     headroom = _headroom_of_waiting(run)
     if headroom and not headroom.fit and (in_one_piece := min(headroom.in_one_piece.values(), default=0)):
         pods = f"{counted(in_one_piece, 'more pod')} of {headroom.like.removeprefix('default/')}"
@@ -80,7 +104,7 @@ def _requests(run: RunResult) -> Iterator[tuple[str, str]]:
 
 
 def _per_node(use: ClusterUse, resource: str) -> str:
-    counts = Counter(each.free[resource] for each in use.nodes if not each.cordoned and resource in each.free)
+    counts = Counter(_unreserved(each, resource) for each in use.nodes if not each.cordoned and resource in each.free)
     if len(counts) > _MAX_AMOUNTS:
         ordered = sorted(counts.elements())
         least, median, most = (cell_text(resource, ordered[at]) for at in (0, len(ordered) // 2, -1))

@@ -19,7 +19,7 @@ from berth.tools.explain.formatting import (
 from berth.tools.reports.drain_text import drain_sentences, split_at_drain
 from berth.tools.reports.over_time_text import as_compared, over_time_rows, result_sentence, summary_rows, time_text
 from berth.tools.reports.queues_text import queue_table
-from berth.tools.reports.resources_text import cell_text, free_table, in_demand, resource_facts, totals_of
+from berth.tools.reports.resources_text import cell_text, free_table, free_text, in_demand, resource_facts, totals_of
 from berth.tools.reports.team_changes import teams_of, verdict
 from berth.tools.reports.teams_text import main_device, short_team_table, team_rows, team_titles
 from berth.tools.reports.terminal import safe, table
@@ -59,7 +59,7 @@ def simulation_text(
         body = [_indented(fit([*_comparison(simulation, wide)]))]
     else:
         (run,) = simulation.runs
-        head = [*drain_sentences(run), *_unfinished(run), *_outcome(run, simulation.not_played, wide)]
+        head = opening_lines(run, simulation.not_played, wide=wide)
         body = [*_single_run_sections(run, next_step, wide)]
     first_notes = without_data(simulation.notes)
     last_notes = [f"Note: {each}" for each in simulation.notes if each not in first_notes]
@@ -70,6 +70,11 @@ def simulation_text(
         [*_footer(simulation, wide), *last_notes],
     ]
     return "\n\n".join("\n".join(map(safe, lines)) for lines in sections if lines)
+
+
+def opening_lines(run: RunResult, not_simulated: Sequence[str], *, wide: bool = False) -> list[str]:
+    """Return the lines that sum up a run. Those on the causes of waiting pods are indented."""
+    return [*drain_sentences(run), *_unfinished(run), *_outcome(run, not_simulated, wide)]
 
 
 def _comparison_head(runs: Sequence[RunResult]) -> list[str]:
@@ -394,7 +399,7 @@ def _nodes(run: RunResult) -> list[str]:
     names = in_demand(run.after)
     rows = [("node", *(f"free {resource_text(name)}" for name in names), "pods")]
     for node in sorted(run.after.nodes, key=lambda each: natural(each.name)):
-        free = (cell_text(name, node.free[name]) if name in node.free else "-" for name in names)
+        free = (free_text(node, name) for name in names)
         workloads = Counter(_short(each.workload) for each in node.pods).most_common()
         pods = listed(f"{count} " * (count > 1) + name for name, count in workloads)
         rows.append((node.name + " (cordoned)" * node.cordoned, *free, pods))

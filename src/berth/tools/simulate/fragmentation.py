@@ -8,13 +8,14 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
-from berth.api.requests import PODS
+from berth.api.requests import PODS, is_extended
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.table.nodes import NodeTable
 from berth.core.framework.profile import Profile
 from berth.core.plugins.node_resources.fit import NodeResourcesFit
 from berth.core.scheduling.exports_for_tools import MAX_SHAPES, by_spec, free_amounts, shape_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.facts.idle_devices import on_reserved_nodes
 from berth.tools.simulate.owners import Owners
 from berth.tools.simulate.results import ClusterUse, FreeResource, NodeLoss, NodeUse, PodUse, RoomForPods
 
@@ -23,7 +24,14 @@ def cluster_use(world: SimulatedCluster) -> ClusterUse:
     owners = Owners(world)
     table = world.cluster.table
     rows = sorted(table.live_rows().tolist(), key=table.name)
-    nodes = [node_use(table, row, pods_on(table, row, owners.workload)) for row in rows]
+    idle = {name: on_reserved_nodes(world.cluster, name) for name in filter(is_extended, table.resources())}
+    nodes = [
+        replace(
+            node_use(table, row, pods_on(table, row, owners.workload)),
+            reserved={name: each[row].reserved for name, each in idle.items() if row in each and each[row].reserved},
+        )
+        for row in rows
+    ]
     usable = [each for each in nodes if not each.cordoned]
     resources = []
     for name in (*table.resources(), PODS):
@@ -67,7 +75,7 @@ def node_use(table: NodeTable, row: int, pods: list[PodUse]) -> NodeUse:
             free[name] = offered - requested
     allocatable[PODS] = table.allowed_pods.item(row)
     free[PODS] = allocatable[PODS] - table.pod_count.item(row)
-    return NodeUse(table.name(row), table.unschedulable.item(row), allocatable, free, pods)
+    return NodeUse(table.name(row), table.unschedulable.item(row), allocatable, free, pods, {})
 
 
 def _movable(world: SimulatedCluster, owners: Owners) -> Iterator[PodInfo]:

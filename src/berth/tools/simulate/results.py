@@ -26,13 +26,17 @@ class PodUse(_Result, frozen=True):
 
 
 class NodeUse(_Result, frozen=True):
-    """A node and its pods. The number of pods is the resource `pods`."""
+    """A node and its pods. The number of pods is the resource `pods`.
+
+    *reserved* are the devices among *free* that are reserved for a job, or for a nominated pod.
+    """
 
     name: str
     cordoned: bool
     allocatable: dict[str, int]
     free: dict[str, int]
     pods: list[PodUse]
+    reserved: dict[str, int]
 
 
 class FreeResource(_Result, frozen=True):

@@ -6,6 +6,7 @@ from typing import Final
 from berth.simulated.worlds.snapshot import without_data
 from berth.tools.explain.formatting import counted, listed
 from berth.tools.reports.over_time_text import as_compared, over_time_rows, result_sentence, size_rows, time_text
+from berth.tools.reports.simulation_text import opening_lines
 from berth.tools.reports.team_changes import teams_of, verdict
 from berth.tools.reports.teams_text import devices_of, main_device, team_rows, team_titles
 from berth.tools.simulate.results import RunResult, Simulation
@@ -16,7 +17,7 @@ def summarize(simulation: Simulation) -> SimulationSummary:
     runs = as_compared(simulation).runs
     warnings = without_data(simulation.notes)
     return SimulationSummary(
-        sentences=[*warnings, *_sentences(runs)],
+        sentences=[*warnings, *_sentences(runs, simulation.not_played)],
         tables=list(_tables(runs)),
         notes=[each for each in simulation.notes if each not in warnings],
     )
@@ -31,14 +32,17 @@ def device_history(run: RunResult, device: str) -> DeviceHistory | None:
     return DeviceHistory(device, capacity, run.elapsed_s, steps)
 
 
-def _sentences(runs: Sequence[RunResult]) -> Iterator[str]:
+def _sentences(runs: Sequence[RunResult], not_simulated: Sequence[str]) -> Iterator[str]:
     if len(teams_of(runs)) > 1:
         for index in range(1, len(runs)):
             yield " ".join(verdict(runs, index, main_device(runs)))
     for run in runs:
+        if run.drained:  # the page lists the causes elsewhere
+            lines = (each for each in opening_lines(run, not_simulated) if not each.startswith(" "))
+            yield " ".join([*[f"With {run.config}:"] * (len(runs) > 1), *lines])
         if run.over_time:
             yield result_sentence(run, main_device(runs))
-        else:
+        elif not run.drained:
             placed = counted(len(run.bound), "pod")
             condition = f"With {run.config}, " if len(runs) > 1 else ""
             yield f"{condition}Berth places {placed}, and leaves {_waiting(run) or 'none'} waiting."

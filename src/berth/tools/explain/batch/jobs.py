@@ -12,6 +12,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.api.gpus import gpus_among
+from berth.api.json_objects import rfc3339_at
 from berth.api.kueue import QUEUE_LABEL
 from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
@@ -21,6 +22,8 @@ from berth.api.workloads import Job
 from berth.core.batch.quotas.limits import OVER_LIMIT
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.missing_members import missing_members
+from berth.core.cluster.jobs.submission_time import submitted_at_s
+from berth.core.cluster.pod_deadlines import seconds_of
 from berth.core.dry_runs import DryRunScheduler
 from berth.tools.explain.batch.brief_causes import FITS, BriefCauses
 from berth.tools.explain.batch.competing_jobs import contested_resources
@@ -56,6 +59,7 @@ class JobEntry(Part, frozen=True):
         exceeds_limit: the gang or the first pending pod alone exceeds the queue's limit, so waiting does not help.
         competes_for: a resource that suffices for the job's first pod or its gang, but not for all pods that fit.
         restarting: a container for each pod in *running* that keeps restarting. Dumps and the leader lack this data.
+        submitted: the time from which a job in a queue ages, if that is before *created*, as after an eviction.
     """
 
     namespace: str
@@ -78,6 +82,7 @@ class JobEntry(Part, frozen=True):
     exceeds_limit: bool = False
     competes_for: str = ""
     restarting: tuple[RestartingContainer, ...] = ()
+    submitted: str = ""
 
 
 class JobWithoutPods(Part, frozen=True):
@@ -183,7 +188,7 @@ def with_suspended(found: Jobs, suspended: Iterable[JobEntry]) -> Jobs:
 
 def in_order(jobs: Iterable[JobEntry]) -> tuple[JobEntry, ...]:
     def rank(job: JobEntry) -> tuple[bool, str, str, str]:
-        return not (job.waiting or job.suspended), job.created, job.namespace, natural(job.name)
+        return not (job.waiting or job.suspended), job.submitted or job.created, job.namespace, natural(job.name)
 
     return tuple(sorted(jobs, key=rank))
 
@@ -212,10 +217,13 @@ def _entry(
     devices = _devices(dry_runs, pods)
     first_waiting = _first_waiting(dry_runs, waiting, causes, positions)
     position = _best_position(dry_runs, waiting, positions)
+    created = min(each.metadata.creation_timestamp or "" for each in pods)
+    submitted_s = submitted_at_s(cluster.groups, pods[0])
     return JobEntry(
         namespace=pods[0].metadata.namespace,
         name=name,
-        created=min(each.metadata.creation_timestamp or "" for each in pods),
+        created=created,
+        submitted=rfc3339_at(submitted_s) if submitted_s < seconds_of(created, -math.inf) else "",
         running=_pod_names(running),
         waiting=_pod_names(waiting),
         gpus=gpus_among(devices),

@@ -1,5 +1,6 @@
 // The panel about the chosen pod or node.
 import { byId, fill, grid, make } from "./dom.js";
+import { roomsOf } from "./nodes.js";
 import { amountText, brief, byName, clockText, counted, nodeLink, podLink, requestsText, resourceText, short, someLinks } from "./words.js";
 
 const MOST_SCORED = 3;
@@ -35,11 +36,18 @@ function aboutNode({ nodes, chosen, podsByNode, progress }) {
   if (!node) return make("p", {}, "The cluster has no such node.");
   const pods = podsByNode.get(node.name)?.toSorted((a, b) => byName(a.pod, b.pod));
   const facts = Object.entries({ Rack: [node.rack], Zone: [node.zone], Pool: [node.pool], Taints: node.taints }).filter(([, texts]) => texts?.[0]);
-  const row = ([name, size]) => [resourceText(name), amountText(name, size), amountText(name, node.free[name])];
+  const rooms = Object.keys(node.allocatable).flatMap((name) => roomsOf(node, name).map((room) => ({ ...room, name })));
+  const row = ([name, size]) => {
+    const reserved = rooms.filter((room) => room.name === name).reduce((sum, room) => sum + room.amount, 0);
+    const amounts = [size, node.free[name] - reserved, ...(rooms.length ? [reserved] : [])];
+    return [resourceText(name), ...amounts.map((amount) => amountText(name, amount))];
+  };
+  const jobs = [...new Set(rooms.map((room) => room.job))];
   return [
     node.cordoned && make("p", {}, "It is cordoned."),
     make("dl", {}, facts.map(([label, texts]) => [make("dt", {}, label), texts.map((text) => make("dd", {}, text))])),
-    grid(["Resource", "Allocatable", "Free"], Object.entries(node.allocatable).map(row)),
+    grid(["Resource", "Allocatable", "Free", ...(rooms.length ? ["Reserved"] : [])], Object.entries(node.allocatable).map(row)),
+    jobs.length > 0 && make("p", {}, `Resources are reserved for ${jobs.join(", ")}.`),
     pods ? make("h3", {}, counted(pods.length, "pod")) : make("p.quiet", {}, progress),
     pods?.length > 0 && grid(["Pod", "Requests"], pods.map((each) => [podLink(each.pod), requestsText(each.requests)])),
   ];

@@ -1,23 +1,23 @@
 // The totals of the GPUs: which teams use them, why the others are idle, and how many are waited for.
 import { byId, fill, make } from "./dom.js";
 import { teamColour, useByTeam } from "./teams.js";
-import { byName, counted, durationText } from "./words.js";
+import { byName, counted, durationText, showsWaits } from "./words.js";
 
 const IDLE_STATES = { held: "reserved for waiting jobs", kept: "reserved for expected pods", unavailable: "on cordoned or unready nodes", free: "free" };
 
 export function drawGpus(view) {
   const resources = Object.entries(view.state.gpus?.states ?? {});
-  const totals = ([resource, counts], index) => gpuTotals(view, resource, counts, index === 0 && demandText(view.state));
+  const totals = ([resource, counts], index) => gpuTotals(view, resource, counts, index === 0 && demandText(view.state, showsWaits(view)));
   byId("gpus").hidden = !resources.length;
   fill(byId("gpus"), resources.map(totals));
 }
 
-function demandText({ gpus, jobs, nowS }) {
+function demandText({ gpus, jobs, nowS }, hasWait) {
   if (!gpus.waiting) return make("p.quiet", {}, "No pod waits for a GPU.");
   const waiting = (jobs?.jobs ?? []).filter((job) => job.waiting.length && job.gpus);
   const who = waiting.length ? `${counted(waiting.length, "job")} ${waiting.length === 1 ? "waits" : "wait"}` : "Pods wait";
   const oldestS = waiting.filter((job) => !job.running.length).reduce((most, job) => Math.max(most, nowS - Date.parse(job.created) / 1000 || 0), 0);
-  return make("p.warm", {}, make("b", {}, `${who} for ${counted(gpus.waiting, "GPU")}`), oldestS >= 1 && `, oldest wait ${durationText(oldestS)}`);
+  return make("p.warm", {}, make("b", {}, `${who} for ${counted(gpus.waiting, "GPU")}`), hasWait && oldestS >= 1 && `, oldest wait ${durationText(oldestS)}`);
 }
 
 /** The parts of the used GPUs. Teams without a colour of their own share a part. */

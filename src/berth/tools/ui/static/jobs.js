@@ -30,7 +30,7 @@ const COLUMNS = {
   Priority: { value: (job) => job.priority ?? 0, cell: (job) => job.priority ?? 0, isNeededBy: (job) => job.priority },
   Pods: { value: podCount, cell: (job) => `${job.running.length}/${podCount(job)}` },
   GPUs: { value: (job) => job.gpus, cell: (job) => job.gpus || "-", isNeededBy: (job) => job.gpus },
-  Age: { value: (job) => -Date.parse(job.created) || 0, cell: ({ created }, nowS) => (created ? durationText(nowS - Date.parse(created) / 1000) : "-") },
+  Age: { value: (job) => -Date.parse(job.submitted ?? job.created) || 0, cell: ({ created, submitted = created }, nowS) => (submitted ? durationText(nowS - Date.parse(submitted) / 1000) : "-") },
   State: { value: stateOf, cell: stateCell },
 };
 

@@ -3,7 +3,7 @@ import { address, byId, fill, make } from "./dom.js";
 import { drawGpus } from "./gpus.js";
 import { drawJobs } from "./jobs.js";
 import { drawQueues } from "./queues.js";
-import { brief, byName, clockText, counted, durationText, isIn, nameOf, namespaceOf, nodeLink, podLink } from "./words.js";
+import { brief, byName, clockText, counted, durationText, isIn, nameOf, namespaceOf, nodeLink, podLink, showsWaits } from "./words.js";
 
 const OUTCOMES = { bound: "→ ", unschedulable: "no node", preempted: "evicted ", nominated: "preempts on " };
 const KIND_NAMES = { pieces: "fragmented", "held-room": "reservation", "kept-room": "reservation", turn: "not its turn", "group-room": "gang does not fit" };
@@ -52,7 +52,7 @@ export function drawLists(view) {
     !causes.length && !missing.length && unlisted <= 0 && make("li.quiet", {}, `No pod waits${namespace && ` in ${namespace}`}.`),
   );
   drawGpus(view);
-  drawQueues(state.queues ?? {}, new Map(Object.entries(state.gpus?.queues ?? {})));
+  drawQueues(state.queues ?? {}, new Map(Object.entries(state.gpus?.queues ?? {})), showsWaits(view));
   drawJobs(view);
   drawDecisions(state, namespace, run?.timeline.length ? (seconds) => `+${durationText(seconds)}` : clockText);
 }
@@ -95,7 +95,8 @@ function missingItem({ key, cause, remedy, because }) {
   return make("li", {}, workloadLine({ name: key }), make("p", {}, brief(cause), " ", remedy), make("p", {}, tag));
 }
 
-function causeItem(cause, { state, namespace, chosen, jobNames }) {
+function causeItem(cause, view) {
+  const { state, namespace, chosen, jobNames } = view;
   const kind = KIND_NAMES[cause.kind] ?? cause.kind.replaceAll("-", " ");
   const ageS = state.nowS - Date.parse(cause.since) / 1000;
   const lines = workloadsOf(cause, namespace).map((each) => workloadLine(each, isBatch(state) && jobNames.get(each.pod)));
@@ -105,7 +106,7 @@ function causeItem(cause, { state, namespace, chosen, jobNames }) {
     { "aria-current": cause.pods.includes(chosen.pod) },
     make("div", {}, lines, folded.length > 0 && make("details", {}, make("summary", {}, `${folded.length} more`), folded)),
     make("p", {}, brief(cause.text)),
-    make("p.quiet", {}, make("span.tag.warm", {}, kind), ageS >= 1 && ` for ${durationText(ageS)}`),
+    make("p.quiet", {}, make("span.tag.warm", {}, kind), showsWaits(view) && ageS >= 1 && ` for ${durationText(ageS)}`),
   );
 }
 

@@ -94,7 +94,7 @@ function scaleFor(nodes, resource, asked, isEqual) {
 }
 
 /** The rooms that are set aside on a node, each with the *amount* of it that is free already. */
-function roomsOf(node, resource) {
+export function roomsOf(node, resource) {
   let left = Math.max(0, freeOf(node, resource));
   const rooms = (node.setAside ?? []).map((room) => {
     const amount = Math.min(left, room.requests[resource] ?? 0);

@@ -10,14 +10,14 @@ const percentText = (part) => `${(100 * part).toFixed(1)}\u00a0%`;
 const ORDINAL_ENDINGS = { one: "st", two: "nd", few: "rd", other: "th" };
 const ordinal = (number) => `${number}${ORDINAL_ENDINGS[new Intl.PluralRules("en", { type: "ordinal" }).select(number)]}`;
 
-export function drawQueues({ queues = [], faults = [], notes = [] }, waits) {
+export function drawQueues({ queues = [], faults = [], notes = [] }, waits, hasWait) {
   byId("queues").hidden = !queues.length;
   const amounts = queues.flatMap((queue) => queue.resources);
   const scales = new Map();
   for (const { resource, used, guaranteed = 0, limit = 0 } of amounts) {
     scales.set(resource, Math.max(scales.get(resource) ?? 1, used, guaranteed, limit));
   }
-  fill(byId("teams"), queues.map((queue) => queueItem(queue, scales, waits.get(queue.name))));
+  fill(byId("teams"), queues.map((queue) => queueItem(queue, scales, waits.get(queue.name), hasWait)));
   fill(
     byId("quota-notes"),
     faults.map(({ object, text }) => make("li.warm", {}, `${object}: ${text}`)),
@@ -25,7 +25,7 @@ export function drawQueues({ queues = [], faults = [], notes = [] }, waits) {
   );
 }
 
-function queueItem({ name, object, depth, share, weight = 1, past = 0, namespaces = [], waiting, turn, next, nextJob, resources, notes = [] }, scales, waits) {
+function queueItem({ name, object, depth, share, weight = 1, past = 0, namespaces = [], waiting, turn, next, nextJob, resources, notes = [] }, scales, waits, hasWait) {
   return make(
     "li",
     {},
@@ -45,7 +45,7 @@ function queueItem({ name, object, depth, share, weight = 1, past = 0, namespace
     make(
       "div.turn",
       {},
-      waiting > 0 && make("small.warm", {}, `${counted(waiting, "pod")} ${waiting === 1 ? "waits" : "wait"}`, waits?.gpus > 0 && ` for ${counted(waits.gpus, "GPU")}`, waits && `, oldest wait ${durationText(waits.oldestS)}`),
+      waiting > 0 && make("small.warm", {}, `${counted(waiting, "pod")} ${waiting === 1 ? "waits" : "wait"}`, waits?.gpus > 0 && ` for ${counted(waits.gpus, "GPU")}`, hasWait && waits && `, oldest wait ${durationText(waits.oldestS)}`),
       turn > 0 && make("small", {}, `${ordinal(turn)} queue in line: `, KIND_OF_GROUP.test(next) ? brief(nextJob || next.replace(KIND_OF_GROUP, "group ")) : podLink(next)),
     ),
   );

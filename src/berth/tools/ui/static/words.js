@@ -37,10 +37,16 @@ export function requestsText(requests) {
   return parts.join(", ") || "no requests";
 }
 
+/** The two largest units, as time_text writes them in a simulation's tables. */
 export function durationText(seconds) {
-  const [unit, size] = [["d", 86400], ["h", 3600], ["min", 60]].find(([, each]) => seconds >= 2 * each) ?? ["s", 1];
-  return `${Math.max(0, Math.floor(seconds / size))}\u00a0${unit}`;
+  const left = Math.max(0, Math.round(seconds));
+  const counts = [["d", Math.floor(left / 86400)], ["h", Math.floor(left / 3600) % 24], ["m", Math.floor(left / 60) % 60], ["s", left % 60]];
+  const first = counts.findIndex(([, count]) => count > 0);
+  return first < 0 ? "0s" : counts.slice(first, first + 2).map(([unit, count]) => (count ? `${count}${unit}` : "")).join("");
 }
+
+/** A simulation's tables have each job's total wait, so its page omits the time since a pod's creation. */
+export const showsWaits = (view) => !view.run?.name;
 
 /** The first links, and the number of the others. */
 export function someLinks(link, names, total, most = 3) {
