@@ -141,7 +141,7 @@ class Scene:
             event
             for event in self.api.items(EVENTS)
             if (not reason or event["reason"] == reason)
-            and (pod is None or event["regarding"]["uid"] == pod["metadata"]["uid"])
+            and (pod is None or event["regarding"].get("uid") == pod["metadata"]["uid"])
         ]
 
     def event(self, reason: str, pod: Mapping[str, Any]) -> JsonObject:

@@ -131,6 +131,7 @@ _API_GROUPS: Final = frozenset(operator.group for operator in OPERATORS) | word_
 """)
 _OTHER_TERMS: Final = word_set("""
     kubernetes.io/job-controller resource.kubernetes.io/delete-protection readiness.k8s.io podgroups
+    pv.kubernetes.io/provisioned-by
 """)
 _WHOLE_TERMS: Final = frozenset(
     {
