@@ -1,4 +1,4 @@
-"""What a command's flags say about its copy of a cluster. This module must not import the scheduler core."""
+"""Holds the options for a command's copy of a cluster. This module must not import the scheduler core."""
 
 from collections.abc import Callable, Sequence
 from typing import Final
