@@ -181,7 +181,8 @@ def gates() -> str:
 
 def _sources() -> Iterator[str]:
     for path in SOURCE.rglob("*.py"):
-        if not {"sandbox", "apiserver", "shadow"} & set(path.parts) and path.name not in ("gate_table.py", "gates.py"):
+        folders = set(path.relative_to(SOURCE).parts)
+        if not {"sandbox", "apiserver", "shadow"} & folders and path.name not in ("gate_table.py", "gates.py"):
             yield path.read_text("utf-8")
 
 
