@@ -118,6 +118,7 @@ class PodEvaluation(msgspec.Struct, frozen=True, eq=False):
         message: if no node is feasible, the message of the pod's condition PodScheduled.
         nominated: the node on which the pod would preempt.
         candidates: all nodes on which the pod could preempt. None if there are none, or if quotas restrict the victims.
+        victims: the pods that would be evicted for the nomination.
     """
 
     found: Found | None = None
@@ -125,6 +126,7 @@ class PodEvaluation(msgspec.Struct, frozen=True, eq=False):
     message: str = ""
     nominated: str = ""
     candidates: PreemptionCandidates | None = None
+    victims: tuple[PodInfo, ...] = ()
 
     def status_of(self, node_name: str) -> Status:
         """Return the status with which a plugin has rejected a node."""
@@ -268,7 +270,8 @@ class DryRunScheduler:
                 return PodEvaluation(fit_error=outcome, message=outcome.message)
             failure = post_filter(finder, state, pod, outcome)
         nominated = failure.eviction.node_name if failure.eviction else ""
-        return PodEvaluation(None, outcome, failure.status.message, nominated, state.get(CANDIDATES))
+        victims = failure.eviction.victims if failure.eviction else ()
+        return PodEvaluation(None, outcome, failure.status.message, nominated, state.get(CANDIDATES), victims)
 
     def gate(self, pod: PodInfo) -> DryRunResult | None:
         """Return the rejection by PreEnqueue, or None if the pod may enter the queue. Its profile must exist."""
