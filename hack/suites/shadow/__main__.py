@@ -20,6 +20,7 @@ from testkit.shadow.replay import replay
 
 from berth.cli.flags.parsers.shadow import shadow_parser
 from berth.tools.shadow.report_text import summary
+from berth.tools.shadow.tolerance import excesses
 
 _ALL = "all"
 _RUNNING_PER_NODE = 3  # so that the nodes' scores differ from the start
@@ -84,7 +85,7 @@ def check_replay(folder: Path) -> tuple[float, list[str]]:
     share = sum(each.count for each in report.candidate.changes) / max(1, report.candidate.compared)
     print(f"  the fault changes {share:.0%} of the decisions")
     print(f"  with the true configuration: {summary(report.total)}")
-    has_failed = report.exceeds(shadow_parser().get_default("tolerance")) or report.inconclusive
+    has_failed = excesses(report, shadow_parser().get_default("tolerance")) or report.inconclusive
     return share, ["with the true configuration, the exit code is not 0"] if has_failed else []
 
 

@@ -132,6 +132,15 @@ def test_exit_code(run, node_names, flags, wanted):
     assert run(node_names, *flags)[0] == wanted
 
 
+def test_a_failed_run_says_why_beside_its_json(run):
+    code, out, err = run(["small", "tainted"], "-o", "json")
+    assert (code, json.loads(out)["total"]["differs"]) == (3, 2)
+    assert err.splitlines()[1:] == [
+        "Berth rejects the node of 1 binding, which no --tolerance allows.",
+        "Berth differs in 2 of 2 decisions, and --tolerance allows 1.",
+    ]
+
+
 @pytest.mark.parametrize(("last_node", "wanted"), [("large", 1), ("tainted", 3)])
 def test_many_undecided_decisions_fail_with_the_whole_report_unless_one_differs(run, tmp_path, last_node, wanted):
     config = {

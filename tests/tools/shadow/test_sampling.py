@@ -10,7 +10,9 @@ from testkit.shadow.script import Script
 from berth.api.pod import TopologySpreadConstraint
 from berth.api.selectors import LabelSelector
 from berth.testing import a_node, a_pod, a_world
+from berth.tools.shadow.report_text import report_text
 from berth.tools.shadow.sampling import SamplingCheck, num_better_in_any_sample
+from berth.tools.shadow.tolerance import excesses
 
 ZONE = "topology.kubernetes.io/zone"
 HOST = "kubernetes.io/hostname"
@@ -47,7 +49,7 @@ def test_sampling_explains_the_right_configuration(num_nodes, num_apps):
 def test_sampling_does_not_explain_an_excluded_zone():
     args = {"addedAffinity": required_node_affinity(ZONE, "z0", "z1")["nodeAffinity"]}
     report = report_of(300, 60, num_apps=3, profile={"pluginConfig": [{"name": "NodeAffinity", "args": args}]})
-    assert not report.exceeds(1)
+    assert not excesses(report, 1)
     assert report.inconclusive[0].startswith("Sampling does not explain the chosen nodes")
 
 
@@ -57,6 +59,19 @@ def test_a_node_that_is_always_missed_makes_the_run_inconclusive():
         script.bind(a_pod(f"web-{number}", cpu="1"), f"n{number}")
     report = script.report()
     assert (report.total.sampled, report.sampling.missed, len(report.inconclusive)) == (15, 15, 1)
+
+
+@pytest.mark.parametrize(
+    ("num_sampled", "is_noted"),
+    [pytest.param(1, False, id="one binding in 20 is sampled"), pytest.param(2, True, id="two are sampled")],
+)
+def test_many_sampled_bindings_get_a_note_but_do_not_fail_the_run(num_sampled, is_noted):
+    script = Script(a_node("best", cpu="6400"), *(a_node(f"n{number}", cpu="4") for number in range(119)))
+    for number in range(20):
+        script.bind(a_pod(f"web-{number}", cpu="1"), f"n{number}" if number < num_sampled else "best")
+    report = script.report()
+    assert (report.total.sampled, report.inconclusive, excesses(report, 0)) == (num_sampled, (), [])
+    assert any("set percentageOfNodesToScore: 100" in each for each in report_text(report)) == is_noted
 
 
 @pytest.mark.parametrize(

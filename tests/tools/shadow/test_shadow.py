@@ -6,6 +6,7 @@ The one with the disabled filter is cut off soon after the first binding to a ta
 """
 
 import gc
+import re
 from pathlib import Path
 
 import msgspec
@@ -14,11 +15,13 @@ from testkit.shadow.replay import DELAY_S, config, replay
 from testkit.shadow.script import QUIET_S, Script, bound, causes, config_with, rejected
 
 from berth.api.affinity import Affinity
+from berth.api.node import Taint
 from berth.testing import a_node, a_pod
 from berth.testing.builders import a_container
 from berth.tools.shadow.report_text import report_text, summary
 from berth.tools.shadow.results import Effect, Reason, Verdict, VerdictCounts
 from berth.tools.shadow.shadow import MAX_BACKLOG_S
+from berth.tools.shadow.tolerance import excesses
 
 CAPTURED = Path(__file__).with_name("captured")
 
@@ -32,25 +35,36 @@ def test_berth_agrees_with_captured_ordinary_traffic(name):
     report = replayed(name)
     assert report.total.agreeing == report.total.conclusive > 50
     assert (report.causes, report.scoring, report.unsupported) == ((), None, ())
-    assert not report.exceeds(0)
+    assert not excesses(report, 0)
 
 
 def test_a_captured_difference_in_the_scores_is_found_among_the_events_of_controllers():
     report = replayed("controllers-no-default-spreading")
     assert [each[:3] for each in causes(report)] == [(Verdict.DIFFERS, Reason.SCORE, "PodTopologySpread")]
-    assert report.exceeds(10)
+    assert excesses(report, 10)
+
+
+def test_an_example_has_the_signed_difference_of_each_plugin_that_tells_the_nodes_apart():
+    taint = Taint(key="spot", effect="PreferNoSchedule")
+    script = Script(a_node("small", cpu="2"), a_node("large", cpu="64", taints=[taint]))
+    script.bind(a_pod("web", cpu="1"), "large")
+    (example,) = script.report().causes[0].examples
+    theirs, ours, *leads = map(int, re.findall(r"[+-]?\d+", example))
+    assert "(TaintToleration +300, " in example
+    assert "NodeResourcesFit -" in example
+    assert (sum(leads), all(leads)) == (ours - theirs, True)
 
 
 def test_a_captured_disabled_filter_is_named():
     report = replayed("disabled-filter")
     assert causes(report)[0][:3] == (Verdict.DIFFERS, Reason.INFEASIBLE, "TaintToleration")
-    assert report.exceeds(100)
+    assert excesses(report, 100)
 
 
 @pytest.mark.slow
 def test_captured_most_allocated_is_named_with_a_configuration_that_removes_the_differences(tmp_path):
     report = replayed("most-allocated")
-    assert report.exceeds(1)
+    assert excesses(report, 1)
     assert "kube-scheduler seems to score with MostAllocated." in "\n".join(report_text(report))
     (tmp_path / "hint.yaml").write_text(report.scoring.config)
     corrected = replayed("most-allocated", tmp_path / "hint.yaml")
@@ -101,7 +115,11 @@ def test_kube_scheduler_may_miss_only_a_fresh_cordon(age_s, differs):
     script.wait(age_s)
     script.bind(a_pod(), "n1")
     report = script.report()
-    assert (report.total.same, report.total.differs, report.exceeds(100)) == (1 - differs, differs, bool(differs))
+    assert (report.total.same, report.total.differs, bool(excesses(report, 100))) == (
+        1 - differs,
+        differs,
+        bool(differs),
+    )
 
 
 def test_a_node_that_is_feasible_only_without_several_concurrent_pods_is_not_infeasible():
@@ -109,7 +127,7 @@ def test_a_node_that_is_feasible_only_without_several_concurrent_pods_is_not_inf
     others = [a_pod(f"other-{number}", cpu="2", priority=10) for number in range(2)]
     pod = a_pod(cpu="4")
     script.take(pod, *others, *(bound(each, "n1") for each in others), bound(pod, "n1"))
-    assert not script.report().exceeds(100)
+    assert not excesses(script.report(), 100)
 
 
 def test_an_infeasible_node_is_reported_also_for_a_pod_that_has_waited_for_an_hour():

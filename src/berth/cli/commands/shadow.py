@@ -35,6 +35,7 @@ from berth.tools.reports.terminal import encoded, safe
 from berth.tools.shadow.report_text import report_text, summary, why_inconclusive
 from berth.tools.shadow.results import ShadowReport
 from berth.tools.shadow.shadow import Shadow
+from berth.tools.shadow.tolerance import excesses
 
 _MOST_CONFIGS: Final = 2  # the running scheduler's, and one to preview
 _SLICE_S: Final = 0.05  # of comparisons; then the watches are read, so that the arrival times of events stay true
@@ -61,7 +62,9 @@ def _run(args: argparse.Namespace) -> int:
         print(encoded(report, args.output))
     elif report.total.conclusive or report.inconclusive:
         print(*map(safe, report_text(report)), sep="\n")
-    if report.exceeds(args.tolerance):
+    if reasons := excesses(report, args.tolerance):
+        sys.stdout.flush()  # a log that has both streams shows the reasons after the report
+        print(*reasons, sep="\n", file=sys.stderr)
         return DIFFERS
     if report.inconclusive or not report.total.conclusive:
         raise InputError(why_inconclusive(report))

@@ -29,8 +29,11 @@ _HEADINGS: Final = {
 }
 _EFFECTS: Final = {
     Effect.OTHER_NODE: "The pod would go to another node.",
-    Effect.PENDING: "The pod would stay pending, unless it can preempt.",
+    Effect.PENDING: "The pod would stay pending.",
     Effect.SCHEDULED: "The pod would get a node instead of staying pending.",
+    Effect.PREEMPTS: "The pod would preempt, which it does not with the first configuration.",
+    Effect.DOES_NOT_PREEMPT: "The pod would stay pending instead of preempting.",
+    Effect.OTHER_VICTIMS: "The pod would preempt other pods.",
     Effect.ERROR: "A plugin would fail for the pod.",
 }
 

@@ -1,6 +1,5 @@
 """`ShadowReport`: the versioned document that `berth shadow` prints."""
 
-import math
 from enum import StrEnum
 from typing import Final
 
@@ -160,6 +159,9 @@ class Effect(StrEnum):
     OTHER_NODE = "OtherNode"
     PENDING = "Pending"
     SCHEDULED = "Scheduled"
+    PREEMPTS = "WouldPreempt"
+    DOES_NOT_PREEMPT = "WouldNotPreempt"
+    OTHER_VICTIMS = "OtherVictims"
     ERROR = "Error"
 
 
@@ -206,11 +208,3 @@ class ShadowReport(Part, frozen=True):
     peak_mib: int = msgspec.field(name="peakMiB")
     sampling: SamplingTest | None = None
     inconclusive: tuple[str, ...] = ()
-
-    def exceeds(self, tolerance_percent: float) -> bool:
-        """Return True if a node was infeasible, or more decisions differ than the tolerance allows.
-
-        The allowed number is rounded up, so that one false alarm does not fail a short run: 1% of 150 allows 2.
-        """
-        is_infeasible = any(it.verdict is Verdict.DIFFERS and it.reason is Reason.INFEASIBLE for it in self.causes)
-        return is_infeasible or self.total.differs > math.ceil(self.total.conclusive * tolerance_percent / 100)

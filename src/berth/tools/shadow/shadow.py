@@ -41,6 +41,7 @@ MAX_BACKLOG_S: Final = 60.0  # a decision that is overdue by more is skipped, wh
 _LONGEST_QUEUE_S: Final = 300.0  # how long events are kept for a new pod that kube-scheduler has not attempted
 _RECOVERY_S: Final = 60.0  # kube-scheduler's own watches back off for up to this long after an outage
 _LAST_EVENTS_S: Final = 2.0  # the consequences of a decision, such as evictions, may come this much later
+_MANY_SAMPLED: Final = 0.05  # of the bindings; without sampling, a run finds a difference that changes so many
 
 
 class Shadow:
@@ -183,7 +184,7 @@ class Shadow:
             scoring=max(hints, key=lambda each: each.bindings, default=None),
             candidate=self._previewer.result() if self._previewer else None,
             unsupported=tuple(self._unsupported()),
-            notes=(*self._notes, *self.outages.notes()),
+            notes=(*self._sampling_notes(), *self._notes, *self.outages.notes()),
             watched_seconds=round(self._stopped_s - self._started_s, 1),
             cpu_seconds=0.0,
             peak_mib=0,
@@ -285,6 +286,15 @@ class Shadow:
                 "Sampling does not explain the chosen nodes, so kube-scheduler probably has another configuration. "
                 f"It missed a better node in {test.missed} of {test.bindings} bindings, where sampling explains about "
                 f"{test.expected}, and in {test.repeated} it missed the same node too often in a row."
+            )
+
+    def _sampling_notes(self) -> Iterator[str]:
+        bindings = self._tally.counts(Action.BINDING)
+        if bindings.sampled > _MANY_SAMPLED * bindings.conclusive:
+            yield (
+                "This run cannot confirm that kube-scheduler scores as Berth does, because sampling can hide a "
+                "difference. To check the scores, set percentageOfNodesToScore: 100 both in kube-scheduler's "
+                "configuration and in the first --config. kube-scheduler then needs more CPU."
             )
 
     def _unsupported(self) -> Iterator[str]:

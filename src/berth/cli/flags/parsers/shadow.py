@@ -17,7 +17,7 @@ def shadow_parser() -> argparse.ArgumentParser:
     parser = FlagParser(
         prog=called("shadow"),
         example="--for 1h",
-        description="Compare the decisions of the running kube-scheduler with Berth's. Only reads. Experimental.",
+        description="Compare the decisions of the running kube-scheduler with Berth's. Only reads.",
         epilog=(
             "The first --config describes the running scheduler. A second --config is previewed against the first. "
             f"The exit code is {DIFFERS} if more decisions differ than --tolerance allows, "
@@ -32,7 +32,7 @@ def shadow_parser() -> argparse.ArgumentParser:
         type=_percent,
         default=1.0,
         metavar="PERCENT",
-        help="the share of decisions that may differ, rounded up to a whole decision; default: 1",
+        help="the share that may differ: of all decisions, of failed attempts, and of preemptions; default: 1",
     )
     add("-o", "--output", choices=("text", "json", "yaml"), default="text", help="output format; default: text")
     add_cluster_options(parser)
