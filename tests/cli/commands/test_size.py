@@ -195,6 +195,19 @@ def test_the_assumed_default_class_keeps_no_claim_from_its_volume(volume_class: 
     assert sized(volume, *app, flags="--zones=1")["pods"] == 1
 
 
+@pytest.mark.sampled
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "Job", "Pod"])
+def test_an_ephemeral_volume_may_name_its_persistent_volume(kind: str) -> None:
+    modes = {"accessModes": ["ReadWriteOnce"]}
+    volume = an_object("v1", "PersistentVolume", "disk", spec={**modes, "capacity": {"storage": "1Gi"}})
+    claim = {**modes, "resources": {"requests": {"storage": "1Gi"}}, "volumeName": "disk"}
+    volumes = [{"name": "tmp", "emptyDir": {}}, {"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}]
+    app = a_workload(kind, "app", pod={"volumes": volumes})
+    if kind == "Pod":
+        app = an_object("v1", "Pod", "app", spec=app["spec"]["template"]["spec"])
+    assert sized(volume, app, flags="--zones=1")["pods"] == 1
+
+
 def test_a_volume_may_have_a_generated_name() -> None:
     spec = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}}
     volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"generateName": "disk-"}, "spec": spec}

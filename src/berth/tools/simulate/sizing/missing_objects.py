@@ -29,9 +29,7 @@ def with_wanted_pods(objects: Sequence[JsonObject]) -> tuple[list[JsonObject], l
     The workload's exported pods and ReplicaSets are dropped. Returns the resulting objects, and notes for the user.
     """
     owners = {
-        uid: without_nulls(each)
-        for each in objects
-        if (uid := each["metadata"].get("uid")) and _is_of(each, _WORKLOADS)
+        uid: without_nulls(each) for each in objects if (uid := each["metadata"].get("uid")) and is_of(each, _WORKLOADS)
     }
 
     def top_of(obj: JsonObject) -> str:
@@ -60,7 +58,7 @@ def with_wanted_pods(objects: Sequence[JsonObject]) -> tuple[list[JsonObject], l
     return [recreated.get(each["metadata"].get("uid"), each) for each in remaining], notes
 
 
-def _is_of(obj: JsonObject, kinds: Sequence[str]) -> bool:
+def is_of(obj: JsonObject, kinds: Sequence[str]) -> bool:
     """Tell whether an object has one of these built-in *kinds*. The fields of a custom kind may have any type."""
     return obj["kind"] in kinds and obj["apiVersion"] in ("v1", "apps/v1", "batch/v1")
 
@@ -114,7 +112,7 @@ def missing_objects(objects: Sequence[JsonObject]) -> list[Id]:
     pods = (section(each, "spec") for each in objects if each["kind"] == "Pod" and each["metadata"].get("uid"))
     known.update(Id("PriorityClass", "", each.get("priorityClassName", "")) for each in pods)  # a pod shows its value
     named = (
-        key for each in objects if _is_of(each, ("Pod", _CLAIM, "DaemonSet", *_WORKLOADS)) for key in _named_by(each)
+        key for each in objects if is_of(each, ("Pod", _CLAIM, "DaemonSet", *_WORKLOADS)) for key in _named_by(each)
     )
     return [key for key in dict.fromkeys(named) if key.name and key not in known and not _is_built_in(key)]
 

@@ -21,9 +21,9 @@ from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, nami
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.simulated.worlds.workloads import SIMULATED_WORKLOADS, has_template
 from berth.tools.explain.formatting import HOSTNAME, counted, listed
-from berth.tools.remedies.edits import exact_text
+from berth.tools.remedies.edits import exact_text, pod_spec, with_field
 from berth.tools.simulate.sizing.daemons import daemons_of_pods
-from berth.tools.simulate.sizing.missing_objects import missing_objects, with_wanted_pods
+from berth.tools.simulate.sizing.missing_objects import is_of, missing_objects, with_wanted_pods
 
 USUAL_SIZE: Final = {PODS: 110, EPHEMERAL_STORAGE: 100 << 30}  # the kubelet's default, and a common boot disk
 DEFAULT_CLASS: Final = "standard"
@@ -187,7 +187,7 @@ def _assumed(key: Id) -> JsonObject:
 
 
 def _with_classes_of_named_volumes(objects: Sequence[JsonObject]) -> Iterator[JsonObject]:
-    """Give each claim that names a volume, but no StorageClass, the class of that volume.
+    """Give each claim or template that names a volume, but no StorageClass, the class of that volume.
 
     The claim would otherwise get the assumed default class, and could not bind to a volume of another class.
     """
@@ -201,7 +201,16 @@ def _with_classes_of_named_volumes(objects: Sequence[JsonObject]) -> Iterator[Js
             return replaced(claim, ("spec", "storageClassName"), classes[name])
         return claim
 
-    for obj in objects:
+    def with_completed_template(volume: JsonObject) -> JsonObject:
+        template = section(section(volume, "ephemeral"), "volumeClaimTemplate")
+        return replaced(volume, ("ephemeral", "volumeClaimTemplate"), completed(template)) if template else volume
+
+    def with_completed_volumes(obj: JsonObject) -> JsonObject:
+        old = items(pod_spec(obj), "volumes") if is_of(obj, ("Pod", *SIMULATED_WORKLOADS)) else []
+        new = list(map(with_completed_template, old))
+        return obj if new == old else with_field(obj, "volumes", new)
+
+    for obj in map(with_completed_volumes, objects):
         is_stateful_set = (obj["apiVersion"], obj["kind"]) == ("apps/v1", "StatefulSet")
         if is_stateful_set and (templates := items(section(obj, "spec"), "volumeClaimTemplates")):
             yield replaced(obj, ("spec", "volumeClaimTemplates"), list(map(completed, templates)))
