@@ -65,6 +65,37 @@ def test_memory_may_be_given_for_the_job_for_each_node_or_for_each_cpu(read, mem
     assert the_job(read(ALIGNED.format(memory))) == ("vision", 2, 26 * 3600, REQUESTS)
 
 
+EXPORT = "user,submit,elapsed,alloccpus,reqmem\nann,2026-05-13T06:00:00Z,{},2,{}\n"
+
+
+@pytest.mark.parametrize(
+    ("elapsed", "memory", "run_s", "mib"),
+    [
+        ("4s", "8022.0MB", 4, 8022),
+        ("1h 30m", "1.5 GB", 5400, 1536),
+        ("2 days 01:00:00", "16GiB", 49 * 3600, 16384),
+        ("PT90S", "4g", 90, 4096),
+        ("0.5s", "2048kb", 0.5, 2),
+    ],
+)
+def test_an_export_may_have_ordinary_units(read, elapsed, memory, run_s, mib):
+    job = the_job(read(EXPORT.format(elapsed, memory)))
+    assert job == ("default", 1, run_s, {"cpu": "2000m", "memory": f"{mib}Mi"})
+
+
+@pytest.mark.parametrize(
+    ("elapsed", "memory", "message"),
+    [
+        ("4 weeks", "1G", r"column 3 \(elapsed\): want a time such as .*, got '4 weeks'"),
+        ("4s", "8 pages", r"column 5 \(reqmem\): want an amount .*, got '8 pages'"),
+        ("4s", '"8,022MB"', r"column 5 \(reqmem\): want a number with one reading"),
+    ],
+)
+def test_an_unknown_unit_or_an_ambiguous_number_is_rejected(read, elapsed, memory, message):
+    with pytest.raises(InputError, match=f"jobs.txt:2: {message}"):
+        read(EXPORT.format(elapsed, memory))
+
+
 def test_a_value_that_sacct_has_cut_is_rejected(read):
     with pytest.raises(InputError, match=r"jobs.txt:2: column 9 \(AllocTRES\): want the whole value"):
         read(PARSABLE.replace("mem=512G,node=2", "me+"))

@@ -9,8 +9,8 @@ Read the modules in this order:
 2. `manifests` parses YAML and JSON. `folders` and `archives` find the manifests among other files.
    `bounded_reader` reads and unpacks each file within the command's budget. `pod_items` decodes running pods straight
    into the scheduler's struct, for files and live clusters alike.
-3. `job_table` converts a table to Jobs. `table_text`, `table_rows`, `table_values` and `slurm` parse the table,
-   and `table_priorities` fits its priorities into the range of a PriorityClass.
+3. `job_table` converts a table to Jobs. `table_text`, `table_rows`, `table_values`, `slurm` and `slurm_json` parse
+   the table, and `table_priorities` fits its priorities into the range of a PriorityClass.
 4. `live` lists a cluster through its API server. `leader` queries the running scheduler instead.
 
 This package never modifies a cluster. An invalid object that scheduling needs is an `InputError`. Other invalid objects

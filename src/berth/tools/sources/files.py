@@ -42,6 +42,7 @@ from berth.tools.sources.missing_uids import note_on_missing_uids
 from berth.tools.sources.recorded import snapshot_of
 from berth.tools.sources.skipped_note import skipped_note
 from berth.tools.sources.slurm import is_sacct, read_sacct
+from berth.tools.sources.slurm_json import is_sacct_json, read_sacct_json
 from berth.tools.sources.table_priorities import with_user_priorities
 from berth.tools.sources.table_rows import NO_TITLES, is_table, read_table
 
@@ -216,6 +217,8 @@ def _read_file(
     size_bytes = file.seek(0, os.SEEK_END)
     file.seek(0)
     data = content_of(file, size_bytes, name, budget)
+    if is_sacct_json(data):
+        return table_snapshot(read_sacct_json(data, name, columns, budget), name, namespace)
     is_csv = is_table(data, name)
     if is_csv:
         budget.spend("objects", data.count(b"\n"), name)

@@ -107,7 +107,7 @@ def _read_timeline(table: Table, name: str, values: TableValues) -> _Timeline:
     if len(row_errors) > max_row_errors:
         raise row_errors[0]
     if not finished:
-        raise InputError(f"{name}:{table.header_line}: want a row with a finished job below the header, got none")
+        raise InputError(f"{name}:{table.header_line}: want a row with a finished job, got none")
     begins_s = min(each.arrival_s for each in finished.values()) if is_dated[0] else None
     return _Timeline(finished, unfinished, row_errors, begins_s)
 
@@ -283,17 +283,18 @@ def _notes(table: Table, name: str, unfinished: Sequence[int]) -> list[str]:
             "If the table means the opposite, reverse its numbers."
         )
     if unfinished:
-        lines = listed(f"line {each}" for each in unfinished)
+        lines = listed(map(table.row_format.format, unfinished))
         notes.append(f"{name}: left out {counted(len(unfinished), 'job')} without a start or an end ({lines}).")
     simulated = {line: table.rows[line] for line in sorted(table.rows.keys() - unfinished)}
     for meaning, column in table.columns.items():
         is_request = meaning not in (*TIMES, *OTHERS)
         if not (is_request or meaning == "priority"):
             continue
-        if empty := [f"line {line}" for line, row in simulated.items() if _is_empty(row.get(meaning))]:
+        if empty := [line for line, row in simulated.items() if _is_empty(row.get(meaning))]:
             jobs = counted(len(empty), "job")
             value = "0" if is_request else "the default priority"
-            notes.append(f"{name}: {column.title} counts as {value} for {jobs} without a value ({listed(empty)}).")
+            lines = listed(map(table.row_format.format, empty))
+            notes.append(f"{name}: {column.title} counts as {value} for {jobs} without a value ({lines}).")
     return notes
 
 

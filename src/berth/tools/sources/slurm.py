@@ -6,10 +6,11 @@ For example, a job with `cpu=64,gres/gpu=16,mem=512G,node=2` becomes two members
 import csv
 import math
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import Final
 
+from berth.api.quantity import parse_quantity
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.explain.formatting import listed
 from berth.tools.sources.table_rows import (
@@ -23,6 +24,7 @@ from berth.tools.sources.table_rows import (
     requested_columns,
 )
 from berth.tools.sources.table_text import decoded
+from berth.tools.sources.table_values import TableValues
 
 # sacct's column titles for each field of a job, in lower case and in order of preference.
 _TITLES: Final = {
@@ -49,6 +51,7 @@ _RULER: Final = re.compile(r"-+( -+)+ *")  # below the header, unless sacct had 
 _ELAPSED: Final = re.compile(r"(?:(\d{1,6})-)?(?:(\d{1,6}):)??(?:(\d{1,6}):)?(\d{1,12})(?:\.\d+)?")
 _MINUTES_AND_SECONDS: Final = re.compile(r"\d\d:[0-5]\d")  # as in Elapsed; in other tables, 30:00 is ambiguous
 _AMOUNT: Final = re.compile(r"(\d{1,15}(?:\.\d+)?)([KMGTP]?)([nc?]?)")
+_WITH_BYTES: Final = re.compile(r"(.*\d)\s*([KMGT])i?B?", re.IGNORECASE)  # as an export may write it: 8022.0MB
 _GRES: Final = re.compile(r"\bgpu\b(?::(?!\d+(?:,|$))[^:,]+)?(?::(\d+))?")  # such as gpu, gpu:2 or gpu:v100:2
 _IN_QUOTES: Final = re.compile(r'^"(.*)"$')  # as another program may have saved it
 _MIB: Final = 2**20
@@ -57,6 +60,7 @@ _CLEAR_ID: Final = re.compile(r"\.|[^+]$")  # sacct ends a cut value with +, and
 _FORMAT: Final = "JobID,JobName,Account,Submit,Start,End,Elapsed,AllocTRES"
 _COMMAND: Final = f"sacct --allusers --allocations --parsable2 --starttime now-30days --format={_FORMAT}"
 _Rows = dict[int, dict[str, Cell]]  # by line number, and then by the column's meaning
+_Record = tuple[int, str, list[str]]  # a row's line number, its place for errors, and its cells
 
 
 def read_sacct(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES) -> Table:
@@ -65,9 +69,15 @@ def read_sacct(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES)
     See `requested_columns` for *requested*.
     """
     text, notes = decoded(data, name)
-    (header_line, titles), *records = _records(text, name)
-    columns = _columns(titles, requested, f"{name}:{header_line}")
-    cells, shape_errors = _cells_by_line(records, titles, columns, name)
+    table = sacct_table([(line, f"{name}:{line}", cells) for line, cells in _records(text, name)], name, requested)
+    return table._replace(notes=(*notes, *table.notes))
+
+
+def sacct_table(records: Sequence[_Record], name: str, requested: Mapping[str, str]) -> Table:
+    """Convert the *records* of the file *name*, the first of which is the header. Raises `InputError`."""
+    (header_line, header_place, titles), *body = records
+    columns = _columns(titles, requested, header_place)
+    cells, shape_errors = _cells_by_line(body, titles, columns)
     jobs, job_errors = _jobs_by_line(cells)
     used = {each.number for each in columns.values()}
     unknown = [title for number, title in enumerate(titles, 1) if title and number not in used]
@@ -81,7 +91,7 @@ def read_sacct(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES)
         has_titles=False,
         unknown=unknown,
         row_errors=[*shape_errors, *job_errors],
-        notes=notes if has_whole_ids else (*notes, note),
+        notes=() if has_whole_ids else (note,),
     )
 
 
@@ -102,18 +112,16 @@ def _columns(titles: list[str], requested: Mapping[str, str], place: str) -> dic
 
 
 def _cells_by_line(
-    records: Iterable[tuple[int, list[str]]], titles: list[str], columns: Mapping[str, Column], name: str
+    records: Iterable[_Record], titles: list[str], columns: Mapping[str, Column]
 ) -> tuple[_Rows, list[InputError]]:
     """Return the cells of each job or step, and an error for each record that is not as wide as the header."""
     rows = {}
     errors = []
-    for line, texts in records:
+    for line, place, texts in records:
         if len(texts) != len(titles):
-            errors.append(InputError(f"{name}:{line}: want {len(titles)} cells as in the header, got {len(texts)}"))
+            errors.append(InputError(f"{place}: want {len(titles)} cells as in the header, got {len(texts)}"))
         elif texts != titles:  # concatenated outputs repeat the header
-            rows[line] = {
-                meaning: Cell(texts[column.number - 1], column, f"{name}:{line}") for meaning, column in columns.items()
-            }
+            rows[line] = {meaning: Cell(texts[column.number - 1], column, place) for meaning, column in columns.items()}
     return rows, errors
 
 
@@ -121,9 +129,11 @@ def _jobs_by_line(rows: _Rows) -> tuple[_Rows, list[InputError]]:
     """Convert the *rows* that are jobs. Return them, and the errors of the invalid ones, which are skipped."""
     jobs = {}
     errors = []
+    amounts = (row[meaning] for row in rows.values() for meaning in ("run time", "memory") if meaning in row)
+    values = TableValues(amounts, separator="")  # for an export whose amounts have ordinary units
     for line in _lines_of_jobs(rows):
         try:
-            jobs[line] = _job(rows[line])
+            jobs[line] = _job(rows[line], values)
         except InputError as error:
             if _text(rows[line], GPU).endswith("+"):  # sacct cuts the longest values, so all GPUs would be left out
                 raise
@@ -199,10 +209,10 @@ def _records(table: str, name: str) -> Iterator[tuple[int, list[str]]]:
         yield line, [_IN_QUOTES.sub(r"\1", cell.strip()) for cell in cells]
 
 
-def _job(cells: Mapping[str, Cell]) -> dict[str, Cell]:
+def _job(cells: Mapping[str, Cell], values: TableValues) -> dict[str, Cell]:
     row = {meaning: cells[meaning] for meaning in ("name", "team", "arrival", "start", "end") if meaning in cells}
     some = next(iter(cells.values()))
-    run_s = _elapsed_s(cells["run time"]) if "run time" in cells else None
+    run_s = _elapsed_s(cells["run time"], values) if "run time" in cells else None
     has_no_start = "start" in cells and not cells["start"].text[:1].isdecimal()
     is_unfinished = _text(cells, "state").startswith(_UNFINISHED) or run_s == 0 or has_no_start
     if is_unfinished:
@@ -213,11 +223,11 @@ def _job(cells: Mapping[str, Cell]) -> dict[str, Cell]:
     row |= {meaning: cells[meaning] for meaning in ON_REQUEST if meaning in cells}
     interval = row.get("checkpoint")
     if interval and not interval.column.unit and _MINUTES_AND_SECONDS.fullmatch(interval.text):
-        row["checkpoint"] = interval._replace(text=f"{_elapsed_s(interval)}s")
-    return row | _requests(cells)
+        row["checkpoint"] = interval._replace(text=f"{_elapsed_s(interval, values)}s")
+    return row | _requests(cells, values)
 
 
-def _requests(cells: Mapping[str, Cell]) -> dict[str, Cell]:
+def _requests(cells: Mapping[str, Cell], values: TableValues) -> dict[str, Cell]:
     """Return a job's node count and per-node requests. The job's totals are divided evenly, and rounded up."""
     found = {meaning: cells[meaning] for meaning in ("members", "cpu", "memory") if meaning in cells}
     if gres := cells.get("gres"):
@@ -235,7 +245,7 @@ def _requests(cells: Mapping[str, Cell]) -> dict[str, Cell]:
     cpus = _amount(found["cpu"], 1)[0] if "cpu" in found else nodes
     row = {}
     for meaning, cell in found.items():
-        amount, per = _amount(cell, _MIB if meaning == "memory" else 1)
+        amount, per = _bytes(cell, values) if meaning == "memory" else _amount(cell, 1)
         whole = amount * {"n": nodes, "c": cpus}.get(per, 1)
         each = {"cpu": f"{math.ceil(1000 * whole / nodes)}m", "memory": f"{math.ceil(whole / nodes / _MIB)}Mi"}
         text = str(nodes) if meaning == "members" else each.get(meaning, str(math.ceil(whole / nodes)))
@@ -257,8 +267,16 @@ def _amount(cell: Cell, plain_unit: int) -> tuple[float, str]:
     return float(found[1]) * (1024 ** (1 + "KMGTP".index(found[2])) if found[2] else plain_unit), found[3]
 
 
-def _elapsed_s(cell: Cell) -> int:
+def _bytes(cell: Cell, values: TableValues) -> tuple[float, str]:
+    """Parse memory like `_amount`, or with a unit such as MB. Slurm's megabyte has 1024 * 1024 bytes."""
+    if _AMOUNT.fullmatch(cell.text) or not (found := _WITH_BYTES.fullmatch(cell.text)):
+        return _amount(cell, _MIB)
+    column = cell.column._replace(meaning="memory", unit=f"{found[2]}i")
+    return float(parse_quantity(values.quantity(Cell(found[1], column, cell.place)))), ""
+
+
+def _elapsed_s(cell: Cell, values: TableValues) -> float:
     if not (found := _ELAPSED.fullmatch(cell.text)):
-        raise cell.fault("want a time as sacct writes it, such as 1-02:30:00")
+        return values.duration_s(cell, "want a time such as 1-02:30:00, 90s or 1h30m")
     days, hours, minutes, seconds = (int(each or 0) for each in found.groups())
     return ((days * 24 + hours) * 60 + minutes) * 60 + seconds

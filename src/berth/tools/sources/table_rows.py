@@ -86,6 +86,7 @@ class Table(NamedTuple):
         has_titles: whether there is text above the header row.
         unknown: descriptions of the ignored columns, for a note to the user.
         row_errors: the errors of skipped rows. None if the format tolerates no invalid row.
+        row_format: turns a key of *rows* into the row's name in a note.
     """
 
     separator: str
@@ -96,6 +97,7 @@ class Table(NamedTuple):
     unknown: list[str]
     row_errors: list[InputError] | None = None
     notes: tuple[str, ...] = ()
+    row_format: str = "line {}"
 
 
 def is_table(data: bytes, name: str) -> bool:
