@@ -20,6 +20,7 @@ from berth.core.cluster.jobs.group_kinds import built_in_kinds
 from berth.core.cluster.reservations.message_formatting import time_text
 from berth.core.cluster.stores import kinds
 from berth.core.messages.extender_calls import FilterReply
+from berth.core.messages.metrics_observer import Observer
 from berth.core.plugins.pod_topology_spread.constraints import HARD, SOFT, ZONE
 from berth.core.search.nodes.find_nodes import NodeFinder
 from berth.testing import a_world
@@ -69,6 +70,21 @@ def test_the_pod_waits_with_the_usual_message_and_is_then_bound_unchanged():
     assert world.scheduler.dry_runs().attempt(world.pod("p")).node_name == ""
     assert (world.run(2).node_of("p"), world.reasons("S")) == ("b", ["Scheduled", "SpreadRelaxed"])
     assert world.cluster.placed(world.pod("p").uid).info.pod.spec.topology_spread_constraints == (SPREAD,)
+
+
+class RelaxedBindings(Observer):
+    count = 0
+
+    def spread_relaxed(self):
+        self.count += 1
+
+
+def test_only_a_binding_from_the_second_search_is_counted_as_relaxed():
+    counter = RelaxedBindings()
+    world = with_full_zone(SharedNodes(observer=counter)).add(a_replica()).run(59)
+    assert counter.count == 0
+    world.run(2).end("blocker").add(a_replica("q", "0s")).run()
+    assert (world.node_of("p"), world.node_of("q"), counter.count) == ("b", "a", 1)
 
 
 def test_the_hard_constraints_come_first_after_the_wait():

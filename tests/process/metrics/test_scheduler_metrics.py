@@ -284,6 +284,13 @@ async def test_pods_and_groups_count_apart_as_preemptors() -> None:
     assert scraped.values("scheduler_preemption_pdb_violations_total", "preemptor") == {"pod": 1, "podgroup": 5}
 
 
+async def test_relaxed_bindings_are_counted_from_zero() -> None:
+    metrics, registry = scheduler_metrics("1.37")
+    assert (await scrape(registry)).value("berth_spread_relaxed_bindings_total") == 0
+    metrics.spread_relaxed()
+    assert (await scrape(registry)).value("berth_spread_relaxed_bindings_total") == 1
+
+
 async def test_preempted_pods_are_counted_from_zero() -> None:
     metrics, registry = scheduler_metrics("1.37")
     assert (await scrape(registry)).value("berth_preempted_pods_total") == 0

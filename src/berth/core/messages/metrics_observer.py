@@ -92,6 +92,9 @@ class Observer(QueueObserver):
     def pod_preempted(self) -> None:
         """The API server has accepted the deletion of a victim of preemption or reclaim."""
 
+    def spread_relaxed(self) -> None:
+        """A pod was bound with its hard topology spread constraints treated as soft."""
+
     def preemption_paused(self) -> None:
         """Preemption was paused for a pod or gang, because it has preempted too often without being scheduled."""
 

@@ -352,6 +352,7 @@ class Bindings:
         self._tasks.emit(RecordEvent(pod.pod, "Normal", "Scheduled", "Binding", note, profile, may_repeat=False))
         if pod.is_spread_relaxed:
             self._tasks.emit(spread_relaxed_event(pod.pod))
+            self._observer.spread_relaxed()
         first_s = entry.initial_attempt_timestamp_s
         sli_s = 0.0 if first_s is None else self._tasks.now_s - first_s
         self._observer.pod_scheduled(profile, entry.attempts, sli_s, steps.now() - start_s, after_flush=after_flush)

@@ -111,6 +111,10 @@ class SchedulerFamilies:
             "berth_preemption_pauses_total",
             "Times that a gang or a pod of a queue had to pause, because it kept evicting without starting.",
         )
+        self.relaxed_bindings = registry.counter(
+            "berth_spread_relaxed_bindings_total",
+            "Pods that were bound with their hard topology spread relaxed, after berth.dev/relax-spread-after.",
+        )
         self.device_collisions = registry.counter(
             "berth_device_collisions_total",
             "Times that a device, its capacity or a shared counter was allocated twice, with multiple schedulers.",
@@ -383,6 +387,9 @@ class SchedulerMetrics(Observer):
 
     def pod_preempted(self) -> None:
         self._cycle.preempted_pods[()].inc()
+
+    def spread_relaxed(self) -> None:
+        self._cycle.relaxed_bindings[()].inc()
 
     def preemption_paused(self) -> None:
         self._cycle.preemption_pauses[()].inc()

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
+from berth.api.spread_wait import RELAX_SPREAD_ANNOTATION
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.kube.errors import KubeError
 from berth.simulated.controllers.pods import is_active
@@ -74,7 +75,9 @@ def _from_leader(
             reported.state == "bound" and pod and pod.status.phase == "Pending"
         )
         needs_status = is_starting or (pod and may_be_restarting(pod, time.time()))
-        found = _with_quotes(options, named, reported) if needs_status else reported
+        may_be_relaxed = pod and RELAX_SPREAD_ANNOTATION in pod.metadata.annotations
+        asked = Id(*named) if may_be_relaxed else None  # its event SpreadRelaxed needs a request of its own
+        found = _with_quotes(options, named, reported, asked) if needs_status or asked else reported
         is_misplaced = found.misplacement or found.because.kind == INEFFECTIVE_RULE
         return _with_tested_edits(options, named, found, on_copy) if is_misplaced else found
     try:
@@ -193,10 +196,10 @@ def _with_own_remedies(options: CopyOptions, named: Named, reported: Diagnosis, 
     return _with_quotes(options, named, found)
 
 
-def _with_quotes(options: CopyOptions, named: Named, reported: Diagnosis) -> Diagnosis:
+def _with_quotes(options: CopyOptions, named: Named, reported: Diagnosis, asked: Id | None = None) -> Diagnosis:
     """Add what the leader does not keep, from the pod's namespace: events, container statuses and pod templates."""
     try:
-        snapshot = read_own_namespace(options.connection, named.namespace, named.name)
+        snapshot = read_own_namespace(options.connection, named.namespace, named.name, asked)
     except (InputError, KubeError) as error:
         return with_limits(reported, f"Its events were not read: {error}.")
     objects = {id_of(each["kind"], each): each for each in snapshot.objects}

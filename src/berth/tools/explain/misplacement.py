@@ -15,7 +15,7 @@ class SpecEdit(NamedTuple):
     Attributes:
         text: the edit as advice, such as ``remove the toleration of every taint``.
         writes: the new value of each field, in order. None removes a field, and the index -1 appends to a list.
-            Without writes, the pod is only created again.
+            Without writes, the pod is only created again, and with `RESTART` all its replicas are.
         fallback: a larger edit, which is tested only if this one fails.
     """
 
@@ -50,4 +50,5 @@ class Misplacement(NamedTuple):
 
 
 RECREATE: Final = SpecEdit("restart", "if the pod should move, delete it, so that its replacement is scheduled", {})
+RESTART: Final = SpecEdit("restart", "restart the workload, so that all its pods are scheduled again", {})
 ONLY_AT_SCHEDULING: Final = "the rule counts only while the scheduler places a pod"

@@ -109,6 +109,10 @@ def patch_command(old: JsonObject, new: JsonObject) -> str:
     return f"kubectl patch {_named(old)} {_patch(old, new)}"
 
 
+def restart_command(workload: JsonObject) -> str:
+    return f"kubectl rollout restart {_named(workload)}"
+
+
 def deletion_command(objects: Sequence[JsonObject]) -> str:
     """Return a deletion that does not wait: a StatefulSet uses the same names again, and kubectl may wait for those."""
     return f"kubectl delete {_named(*objects)} --ignore-not-found --wait=false"

@@ -14,12 +14,12 @@ from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.explain.diagnosis import Diagnosis, with_advice, with_remedies
-from berth.tools.explain.misplacement import FieldPath, Misplacement, SpecEdit
+from berth.tools.explain.misplacement import RESTART, FieldPath, Misplacement, SpecEdit
 from berth.tools.explain.placement.bound_pod import BoundPod
 from berth.tools.explain.placement.rule_checks import misplacements
 from berth.tools.explain.remedy import Remedy, SearchSummary
 from berth.tools.remedies.changes import YOU, Change
-from berth.tools.remedies.commands import commands_for, deletion_command, patch_command
+from berth.tools.remedies.commands import commands_for, deletion_command, patch_command, restart_command
 from berth.tools.remedies.disruption_prices import Prices, price_of
 from berth.tools.remedies.edits import as_new, as_written, pod_spec, with_field, with_spec
 from berth.tools.remedies.remedy_builder import with_side_effects
@@ -179,6 +179,10 @@ def _plan(
     old = workload.manifest
     if old is None or not workload.has_rollouts:
         return None
+    is_on_delete = section(old["spec"], "updateStrategy").get("type") == "OnDelete" or old["kind"] == "ReplicaSet"
+    if edit == RESTART:
+        plan = _Plan([restart_command(old)], [with_injected_containers(old, pod)], restarted=workload.running)
+        return None if is_on_delete else plan
     if not edit.writes:
         stored = world.pod("/".join(key_in_store(pod)))
         return _Plan([deletion_command([pod])], deleted=[pod]) if stored and may_be_evicted(world, [stored]) else None
@@ -187,7 +191,6 @@ def _plan(
         return None
     if rollout and rollout.of_workload:
         new = rollout.of_workload(new)
-    is_on_delete = section(old["spec"], "updateStrategy").get("type") == "OnDelete" or old["kind"] == "ReplicaSet"
     stuck = [each for each in workload.running if each["spec"]["nodeName"] in misplacement.unsuitable_nodes]
     # A StatefulSet does not roll out past a pod that is not ready.
     deleted = stuck if is_on_delete or old["kind"] == "StatefulSet" else []

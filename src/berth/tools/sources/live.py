@@ -27,6 +27,7 @@ from berth.simulated.worlds.running_pods import RunningPod, SourceItem, split
 from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import InputError, KueueLists, Snapshot
+from berth.tools.explain.facts.relaxed_bindings import RELAXED_REASON
 from berth.tools.explain.workloads.missing_pods import lacks_pods_silently
 from berth.tools.records.migrations import with_current_messages
 from berth.tools.sources import legacy_dra_versions
@@ -84,8 +85,8 @@ async def read_live(
     namespaces that have pending or missing pods.
 
     With *lazy_running_pods*, most running pods go to `Snapshot.running`, where their manifests are decoded lazily.
-    *asked* is the object that the user asks about. The custom resources that own it, and the `Preempted` events of its
-    namespace, are fetched too.
+    *asked* is the object that the user asks about. The custom resources that own it, and its namespace's events about
+    preemptions and relaxed spreads, are fetched too.
 
     Raises:
         ListsForbiddenError: the user may not list nodes or pods.
@@ -121,7 +122,8 @@ async def read_namespace(session: Api, namespace: str, pod_name: str = "", asked
     """Return a snapshot of one namespace of a live cluster, for a user who may not list all nodes and pods.
 
     If the user may not even list the namespace's pods, only the pod *pod_name* is fetched. *asked* is the object that
-    the user asks about. The custom resources that own it, and the namespace's `Preempted` events, are fetched too.
+    the user asks about. The custom resources that own it, and the namespace's events about preemptions and relaxed
+    spreads, are fetched too.
 
     Raises:
         KubeError: a request to the API server failed, or the user may not read the pods.
@@ -279,8 +281,9 @@ class _Lists:
         return reader.found
 
     async def events(self, namespaces: Sequence[str], asked: Id | None) -> list[JsonObject]:
-        evictions = [self._events(asked.namespace, "reason=Preempted")] if asked and asked.name else []
-        lists = await asyncio.gather(*map(self._events, namespaces), *evictions)
+        reasons = ("Preempted", RELAXED_REASON)
+        of_asked = [self._events(asked.namespace, f"reason={each}") for each in reasons] if asked and asked.name else []
+        lists = await asyncio.gather(*map(self._events, namespaces), *of_asked)
         return [event for each in lists for event in each]
 
     async def _events(self, namespace: str, selector: str = _RELEVANT_EVENTS) -> list[JsonObject]:

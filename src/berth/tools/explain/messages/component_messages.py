@@ -24,6 +24,7 @@ from berth.tools.explain.diagnosis import (
 )
 from berth.tools.explain.document import Because, Finding
 from berth.tools.explain.facts.claim_facts import NO_PROVISIONER
+from berth.tools.explain.facts.relaxed_bindings import RELAXED_REASON
 from berth.tools.explain.facts.taints import condition_text
 from berth.tools.explain.formatting import duration_text, listed, quoted, sentence
 from berth.tools.explain.messages.events import Event, Events
@@ -250,6 +251,8 @@ class ComponentMessages:
             yield f"its status says {status['reason']}: {quoted(status.get('message') or '')}"
         elif found.state == "bound":
             yield from (_waiting_text(*each) for each in _containers(status) if section(each[2], "waiting"))
+            if relaxed := next((each for each in self.events.about_pod(pod) if each.reason == RELAXED_REASON), None):
+                yield f"its event {RELAXED_REASON} says {quoted(relaxed.message)}"
         elif found.state in ("waiting", "binding"):
             yield from self._about_claims(pod, found)
 

@@ -3,6 +3,8 @@
 import math
 from typing import Final
 
+from msgspec.structs import replace
+
 from berth.api.pod import Pod
 from berth.api.spread_wait import RELAX_SPREAD_ANNOTATION, WAIT_RULE, parse_wait_s, wait_end_s
 from berth.core.cluster.jobs.custom_group_apis import custom_names
@@ -10,11 +12,13 @@ from berth.core.cluster.profile_owners import ProfileOwners
 from berth.core.cluster.reservations.message_formatting import time_text
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.plugins.pod_topology_spread import plugin as spread
+from berth.core.plugins.pod_topology_spread.constraints import HARD
 from berth.core.scheduling.dry_run_verdicts import NOT_ASKED, Verdicts
 from berth.tools.explain.diagnosis import (
     Diagnosis,
     with_evidence,
 )
+from berth.tools.explain.facts.relaxed_bindings import binding_order, wait_text
 from berth.tools.explain.messages.last_attempt import last_message
 from berth.tools.explain.nodes.filter_rejections import Obstacle
 from berth.tools.explain.nodes.timed_waits import with_timed_wait
@@ -35,10 +39,17 @@ def soft_spread_name(dry_runs: DryRunScheduler, pod: Pod) -> str:
 
 
 def with_spread_wait(found: Diagnosis, dry_runs: DryRunScheduler, pod: Pod, now_s: float) -> Diagnosis:
-    """Add to the explanation of a waiting pod when its spread is relaxed, or that its annotation is invalid."""
+    """Add what the annotation means for a waiting pod, or has meant for a bound one."""
     value = pod.metadata.annotations.get(RELAX_SPREAD_ANNOTATION)
-    if value is None or found.state != "waiting":
+    if value is None or found.state not in ("waiting", "bound"):
         return found
+    if found.state == "bound":
+        return _with_late_binding(found, dry_runs, pod)
+    return _with_end_of_wait(found, dry_runs, pod, value, now_s)
+
+
+def _with_end_of_wait(found: Diagnosis, dry_runs: DryRunScheduler, pod: Pod, value: str, now_s: float) -> Diagnosis:
+    """Add when a waiting pod's spread is relaxed, or why the annotation's *value* has no effect."""
     if _is_for_kube_scheduler(dry_runs, pod):
         is_guess = dry_runs.cluster.attached(ProfileOwners).assumed.issuperset(dry_runs.profiles)
         clause = f"its annotation {RELAX_SPREAD_ANNOTATION} has no effect with kube-scheduler"
@@ -53,6 +64,15 @@ def with_spread_wait(found: Diagnosis, dry_runs: DryRunScheduler, pod: Pod, now_
     verb = "become" if now_s < end_s else "became"
     clause = f"its hard spread constraints {verb} preferences at {time_text(end_s)} ({RELAX_SPREAD_ANNOTATION})"
     return with_evidence(found, clause)
+
+
+def _with_late_binding(found: Diagnosis, dry_runs: DryRunScheduler, pod: Pod) -> Diagnosis:
+    has_hard = any(each.when_unsatisfiable == HARD for each in pod.spec.topology_spread_constraints)
+    is_relaxable = has_hard or dry_runs.spread_relaxes_at_s(pod) < math.inf
+    if not is_relaxable or binding_order(dry_runs.cluster, pod) != "after wait" or _is_member(dry_runs, pod):
+        return found
+    text = f"It was bound after its hard spread constraints became preferences ({wait_text(pod)})."
+    return replace(found, predicate=f"{found.predicate} {text}")
 
 
 def with_advice_to_wait(obstacle: Obstacle, dry_runs: DryRunScheduler, verdicts: Verdicts) -> Obstacle:

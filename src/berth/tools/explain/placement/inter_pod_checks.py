@@ -11,8 +11,9 @@ from berth.api.json_objects import section
 from berth.api.pod import Pod
 from berth.api.selectors import EXISTS, IN, Requirement
 from berth.core.plugins.pod_topology_spread.constraints import HARD
-from berth.tools.explain.formatting import HOSTNAME, domain_noun, listed, selector_text, workload_of
-from berth.tools.explain.misplacement import ONLY_AT_SCHEDULING, RECREATE, Misplacement, SpecEdit
+from berth.tools.explain.facts.relaxed_bindings import binding_order, wait_text
+from berth.tools.explain.formatting import HOSTNAME, domain_noun, listed, natural, selector_text, workload_of
+from berth.tools.explain.misplacement import ONLY_AT_SCHEDULING, RECREATE, RESTART, Misplacement, SpecEdit
 from berth.tools.explain.placement.bound_pod import REVISION_LABELS, BoundPod, selects
 from berth.tools.explain.placement.inter_pod_rules import (
     REQUIRED,
@@ -29,6 +30,7 @@ from berth.tools.explain.spelling import is_key_typo, is_typo
 
 _REVISION: Final = "deployment.kubernetes.io/revision"
 _IF_WAITING_IS_BETTER: Final = "if a pod should wait rather than break the rule"
+_LATER_CAUSES: Final = "a scale-down, an eviction or a new node"
 _TEMPLATE_HASH: Final = REVISION_LABELS[0]
 
 
@@ -162,8 +164,10 @@ def no_separating_rule(bound: BoundPod) -> Iterator[Misplacement]:
 
 
 def _skewed(bound: BoundPod, rule: InterPodRule, crowded: Crowding) -> Misplacement:
+    if relaxed := _relaxed(bound, rule, crowded):
+        return relaxed
     clause = f"its {rule.title} allows a skew of {rule.max_skew}, but {ONLY_AT_SCHEDULING}"
-    causes = "a scale-down, an eviction or a new node can cause a skew later"
+    causes = f"{_LATER_CAUSES} can cause a skew later"
     edits = [RECREATE]
     is_first_revision = section(section(bound.workload, "metadata"), "annotations").get(_REVISION) == "1"
     if not is_first_revision and (by_revision := _by_revision(bound, rule)):
@@ -171,6 +175,37 @@ def _skewed(bound: BoundPod, rule: InterPodRule, crowded: Crowding) -> Misplacem
         edits.insert(0, by_revision)
     found = _crowded(bound, rule, crowded, clause, *edits)
     return found._replace(evidence=(*found.evidence, causes))
+
+
+def _relaxed(bound: BoundPod, rule: InterPodRule, crowded: Crowding) -> Misplacement | None:
+    """Explain a skew by ``berth.dev/relax-spread-after``. Return None if all pods in the domain were bound strictly."""
+    orders = [(each, binding_order(bound.cluster, each)) for each in (bound.pod, *crowded.neighbours)]
+    late = [pod for pod, order in orders if order == "after wait"]
+    suspects = late or [pod for pod, order in orders if order == "unknown"]
+    if not suspects:
+        return None
+    verb = "became" if late else "can become"
+    clause = f"its {rule.title} {verb} a preference after a wait ({wait_text(suspects[0])})"
+    evidence = f"{_LATER_CAUSES} can also cause a skew"
+    if late:
+        names = sorted((bound.viewer.pod(each, bound.pod.metadata.namespace) for each in late), key=natural)
+        evidence = f"the wait had ended when {listed(names)} {'was' if len(names) == 1 else 'were'} bound"
+    found = _crowded(bound, rule, crowded, clause)
+    return _with_restoring_edits(bound, rule, crowded, found._replace(evidence=(*found.evidence, evidence)))
+
+
+def _with_restoring_edits(bound: BoundPod, rule: InterPodRule, crowded: Crowding, found: Misplacement) -> Misplacement:
+    """Add the edits that restore a relaxed spread. They work only once the emptier domain can take the pods."""
+    has_rollouts = any(each in bound.pod.metadata.labels for each in REVISION_LABELS)
+    edits = (_by_revision(bound, rule) or RESTART, RECREATE) if has_rollouts else (RECREATE,)
+    passed_over = bound.why_not(crowded.emptier_nodes)
+    place = f"{preposition(rule.key)} the emptier {domain_noun(rule.key)}"
+    if not passed_over.reason:  # the viewer cannot tell whether the pod fits there
+        return found._replace(edits=edits, advice=f"once the pod fits {place}, {edits[0].text}" * has_rollouts)
+    if passed_over.fits:
+        return found._replace(edits=edits)
+    advice = f"first let the pod fit {place}, and then {edits[0].text}" if has_rollouts else f"let new pods fit {place}"
+    return found._replace(advice=advice, evidence=(*found.evidence, passed_over.reason))
 
 
 def _outweighed(bound: BoundPod, rule: InterPodRule, crowded: Crowding) -> Misplacement:

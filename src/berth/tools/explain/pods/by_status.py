@@ -98,7 +98,7 @@ def diagnose_by_status(dry_runs: DryRunScheduler, pod: Pod, now_s: float, stated
         return ended
     if node := pod.spec.node_name:
         text = f"went to {node}. {NOT_STARTED_YET}" if pod.status.phase == "Pending" else f"went to {node}."
-        return replace(about(pod, "bound", text), node=node)
+        return with_spread_wait(replace(about(pod, "bound", text), node=node), dry_runs, pod, now_s)
     clause = f'the scheduler "{name}" has reported no attempt'
     advice = _ON_SILENT_CLAIMS if pod.spec.resource_claims else "check that this scheduler runs"
     obstacle = Obstacle(Because("not-tried", subject=name), clause, advice)
