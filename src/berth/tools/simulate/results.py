@@ -36,7 +36,7 @@ class NodeUse(_Result, frozen=True):
     allocatable: dict[str, int]
     free: dict[str, int]
     pods: list[PodUse]
-    reserved: dict[str, int]
+    reserved: dict[str, int] = {}
 
 
 class FreeResource(_Result, frozen=True):

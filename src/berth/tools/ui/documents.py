@@ -25,7 +25,7 @@ class _Document(msgspec.Struct, frozen=True, rename="camel"):
     pass
 
 
-class PageNode(NodeUse, frozen=True):
+class PageNode(NodeUse, frozen=True, kw_only=True):
     """A node with its *zone*, *pool* and *rack*, and with its *taints* as kubectl writes them."""
 
     zone: str
