@@ -12,6 +12,7 @@ from berth.core.extending.device_demand import Shape
 from berth.core.extending.device_views import Device
 from berth.core.extending.group_views import Placement, PodGroup
 from berth.core.extending.node_arrays import Nodes
+from berth.core.extending.permissions import Permission
 from berth.core.extending.plugin_base import Args, Plugin, Waiting
 from berth.core.extending.plugin_results import (
     SKIP,
@@ -46,6 +47,7 @@ __all__ = [
     "Node",
     "Nodes",
     "Object",
+    "Permission",
     "Placement",
     "Plugin",
     "Pod",

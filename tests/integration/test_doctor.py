@@ -29,9 +29,10 @@ pytestmark = pytest.mark.real
 ELECTION = {"resourceNamespace": "default", "resourceName": "examined"}
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/default/leases/slowed"
 PLUGIN = """
-from berth.v1 import Plugin, Watch
+from berth.v1 import Permission, Plugin, Watch
 class Mine(Plugin):
     objects = Watch{!r}
+    annotates = Permission("v1", "pods", "patch")
     def pre_filter(self, pod): ...
 """
 
@@ -56,6 +57,7 @@ def test_the_printed_roles_grant_the_missing_permissions_and_suffice(
     assert doctor(flags) == 1
     printed = capsys.readouterr().out
     assert "wrong  the account may not list or watch jobs.batch; Berth needs that permission for Mine\n" in printed
+    assert "wrong  the account may not patch pods; Berth needs that permission for Mine\n" in printed
     assert re.match(r"Berth's setup has \d+ errors\. \d+ checks could not run\.\n\nwrong  ", printed)
     assert not re.search(r"\b403 ", printed)
     assert "note   doctor could not check whether a device is allocated twice, because the account may not" in printed

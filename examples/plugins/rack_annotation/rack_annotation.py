@@ -1,10 +1,12 @@
-from berth.v1 import SKIP, Plugin
+from berth.v1 import SKIP, Permission, Plugin
 
 RACK = "example.com/rack"
 
 
 class RackAnnotation(Plugin):
     timeout_s = 30
+    reads_nodes = Permission("v1", "nodes", "get")
+    annotates_pods = Permission("v1", "pods", "patch")
 
     def pre_bind_pre_flight(self, pod, node_name):
         return None if RACK in pod.metadata.annotations else SKIP

@@ -1,7 +1,9 @@
-from berth.v1 import Plugin
+from berth.v1 import Permission, Plugin
 
 
 class Stamp(Plugin):
+    binds = Permission("v1", "pods/binding", "create")
+
     def bind(self, pod, node_name):
         meta = pod.metadata
         annotations = {"example.com/bound-at": str(int(self.now()))}

@@ -11,7 +11,7 @@ import numpy as np
 from berth.contrib import load_sources
 from berth.contrib.load_sources import RESOURCES, UNMEASURED, LoadArgs, LoadError, Measurement
 from berth.contrib.score_math import Floats
-from berth.v1 import ApiError, Nodes, Plugin, Pod, Scores
+from berth.v1 import ApiError, Nodes, Permission, Plugin, Pod, Scores
 
 _LOG = logging.getLogger(__name__)
 
@@ -28,6 +28,10 @@ class LoadPlugin(Plugin, ABC):
     args: LoadArgs
     rated_resources: tuple[str, ...] = RESOURCES
     measurement = Measurement(-math.inf)
+
+    def __init__(self) -> None:
+        if self.args.uses_metrics_api:
+            self.reads_metrics = Permission("metrics.k8s.io/v1beta1", "nodes", "list")
 
     @abstractmethod
     def rate(self, pod: Pod, nodes: Nodes) -> Floats:

@@ -56,7 +56,7 @@ class LoadArgs(Args, frozen=True):
 
     @property
     def uses_metrics_api(self) -> bool:
-        """True if the load comes from the metrics API. `berth doctor` then checks the permission to read it."""
+        """True if the load comes from the metrics API."""
         return not self.watcher_address and self.metric_provider.type != "Prometheus"
 
     def origin_of(self, resource: str) -> str:

@@ -59,10 +59,12 @@ def warnings(name: str, config: KubeSchedulerConfiguration, profiles: Mapping[st
         harm = "a job with minResources may never start, and a gang that cannot start keeps its new nodes"
         advice = "set that flag, or the chart's autoscaler.enabled"
         yield f"{name} adds nodes, but --cluster-grows is not set, so {harm}; {advice}"
-    filters = {
-        each.name for profile in profiles.values() for each in profile.filter if profile.traits[each.name].is_users
-    }
-    for plugin in sorted(filters):
+    filters = {each.name: profile.traits[each.name] for profile in profiles.values() for each in profile.filter}
+    for plugin, traits in sorted(filters.items()):
+        if not traits.is_users or traits.skips_what_ifs:  # a rejection that ends within minutes needs no new node
+            continue
         harm = "it may remove nodes that pods need, and add none for pods that the plugin rejects"
-        advice = "turn the filter into a score, or annotate the pods so that the autoscaler does not evict them"
+        advice = "annotate the pods so that the autoscaler does not evict them"
+        if not traits.is_bundled:
+            advice = f"turn the filter into a score, or {advice}"
         yield f"{name} does not know the filter of the plugin {plugin}, so {harm}; {advice}"

@@ -9,6 +9,8 @@ from berth.core.cluster.jobs.group_kinds import SUCCEEDED_POD
 from berth.core.cluster.stores.objects import Kind
 from berth.core.config.options import RunOptions
 from berth.core.config.types import LeaderElection
+from berth.core.extending.permissions import declared_rules
+from berth.core.extending.plugin_warnings import adapters_of
 from berth.core.framework.interface import Lookups
 from berth.core.scheduler import Scheduler
 from berth.kube.caller_tokens import CallerAccount
@@ -39,7 +41,7 @@ def readers_by_kind(scheduler: Scheduler) -> dict[Kind[Any], list[str]]:
 
 
 def permissions_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) -> Iterator[Right]:
-    """Yield the permissions to watch *kinds* and to write what the profiles write, except through `Plugin.api`."""
+    """Yield the permissions to watch *kinds* and to write what the profiles write, and those that plugins declare."""
     yield Right(("get", "list", "watch"), "", "pods", "scheduling")
     yield Right(("list", "watch"), "", "nodes", "scheduling")
     yield Right(("create",), "", "pods/binding", "scheduling")
@@ -65,7 +67,7 @@ def permissions_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) ->
         yield Right(("create", "patch", "delete"), "resource.k8s.io", "resourceclaims", "DynamicResources")
         for resource in ("resourceclaims/status", "resourceclaims/binding"):
             yield Right(("patch",), "resource.k8s.io", resource, "DynamicResources")
-    yield from _rights_to_measure(scheduler)
+    yield from _rights_of_plugins(scheduler)
     yield from _rights_to_lead(scheduler.config.leader_election)
     yield from _rights_to_remember(scheduler)
     yield from _rights_to_protect_namespaces(scheduler)
@@ -96,15 +98,14 @@ def _purpose_of_status(kind: Kind[Any]) -> str:
     return "the use of queues" if any(kind == reader.kind for reader in READERS.values()) else ""
 
 
-def _rights_to_measure(scheduler: Scheduler) -> Iterator[Right]:
-    readers = {
-        name
-        for profile in scheduler.config.profiles
-        for name, args in profile.args_by_plugin().items()
-        if name in profile.enabled_names() and getattr(args, "uses_metrics_api", False)
-    }
-    if readers:
-        yield Right(("list",), "metrics.k8s.io", "nodes", ", ".join(sorted(readers)))
+def _rights_of_plugins(scheduler: Scheduler) -> Iterator[Right]:
+    """Yield each `Permission` that the enabled plugins declare, once for all profiles and plugins."""
+    names: dict[Right, set[str]] = {}
+    for adapter in adapters_of(scheduler.profiles.values()):
+        for group, resource, verbs, namespace, name in declared_rules(adapter.plugin):
+            names.setdefault(Right(verbs, group, resource, "", namespace, name), set()).add(adapter.name)
+    for right, plugins in names.items():
+        yield right._replace(purpose=", ".join(sorted(plugins)))
 
 
 def _rights_to_lead(election: LeaderElection) -> Iterator[Right]:
