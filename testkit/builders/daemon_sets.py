@@ -27,6 +27,11 @@ def a_daemon_set(
     return daemon_set
 
 
+def scheduled_at(time: str) -> dict[str, Any]:
+    """Return the `status` of a pod that was bound at *time*."""
+    return {"conditions": [{"type": "PodScheduled", "status": "True", "last_transition_time": time}]}
+
+
 def a_daemon_pod(node: str, name: str = "agent", *, cpu: str = "1", is_bound: bool = True, **fields: Any) -> Pod:
     owner = {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": name, "uid": name, "controller": True}
     return a_pod(

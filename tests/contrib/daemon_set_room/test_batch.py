@@ -93,6 +93,7 @@ def test_a_new_leader_reserves_nodes_during_its_first_wait():
     assert placed(world, [*members, *later]) == members
 
 
+@pytest.mark.usefixtures("without_reports")
 @pytest.mark.parametrize("run_s", [15, 2 * 86400], ids=["it crashes forever", "it runs for days"])
 def test_a_gang_waits_for_a_broken_daemon_set_only_at_its_first_start(run_s):
     world = world_of(a_daemon_set())

@@ -1,9 +1,9 @@
 """DaemonSetRoom on nodes of 4 CPUs, with a DaemonSet of 1 CPU. The tests play the DaemonSet controller."""
 
 import pytest
-from testkit.builders.daemon_sets import a_daemon_pod, a_daemon_set
+from testkit.builders.daemon_sets import a_daemon_pod, a_daemon_set, scheduled_at
 
-from berth.api.json_objects import merge_patch
+from berth.api.json_objects import merge_patch, rfc3339_at
 from berth.contrib.daemon_set_room.plugin import REASON, DaemonSetRoom
 from berth.core.config.field_errors import ConfigError
 from berth.testing import Taint, a_node, a_pod, a_pod_group, a_world, an_object, check_plugin
@@ -113,6 +113,7 @@ def test_the_room_of_a_deleted_daemon_set_is_free_at_once():
     assert nodes_of(world, [WHOLE]) == ["n1"]
 
 
+@pytest.mark.usefixtures("without_reports")
 def test_a_broken_daemon_set_delays_only_the_first_of_four_jobs():
     world = world_of(a_daemon_set(), node(), WHOLE)
     world.advance(KEEP_S + 1)
@@ -189,12 +190,14 @@ def test_the_pod_of_a_healthy_daemon_set_does_not_end_the_pause_for_a_broken_one
         assert not keeps_room(world)
 
 
+@pytest.mark.usefixtures("without_reports")
 @pytest.mark.parametrize("is_idle", [False, True], ids=["in a busy cluster", "after days without an attempt"])
 def test_a_pod_that_is_deleted_days_later_gets_room_each_time(is_idle):
     world = world_of(a_daemon_set(), node())
     for _ in range(3):
         assert keeps_room(world)
-        world.update(a_daemon_pod("n1"), *([] if is_idle else [WHOLE]))
+        arrived = a_daemon_pod("n1", status=scheduled_at(rfc3339_at(world._scheduler.now_s)))
+        world.update(arrived, *([] if is_idle else [WHOLE]))
         world.advance(KEEP_S * 5 if not is_idle else 3 * DAY_S)
         world.place(WHOLE)
         world.delete(a_daemon_pod("n1"))

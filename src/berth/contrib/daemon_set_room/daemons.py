@@ -1,24 +1,18 @@
 """Reads what the plugin needs from a DaemonSet, and finds the nodes that lack its pod."""
 
 import logging
-from collections.abc import Mapping
-from enum import IntEnum
+from collections.abc import Mapping, Sequence
+from itertools import chain
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from berth.v1 import Nodes, Object, Plugin, Shape
+from berth.contrib.daemon_set_room.observation import MISSING, UNWANTED, Floats
+from berth.v1 import Nodes, Object, Plugin, Pod, Shape
 
 _LOG = logging.getLogger(__name__)
-
-
-class Presence(IntEnum):
-    """The state of one DaemonSet on one node."""
-
-    UNWANTED = 0
-    PRESENT = 1
-    MISSING = 2
 
 
 class Daemon(NamedTuple):
@@ -37,31 +31,33 @@ class Daemon(NamedTuple):
     label_sets: tuple[dict[str, str], ...]
 
     @property
-    def key(self) -> tuple[str, str, str, int]:
-        return self.namespace, self.name, self.uid, self.generation
-
-    @property
     def requests(self) -> dict[str, int]:
         """What its pod takes from a node, including the node's limit of pods."""
         return {name: amount for name, amount in self.shape.requests.items() if amount > 0} | {"pods": 1}
 
     def has_pod(self, nodes: Nodes) -> NDArray[np.bool_]:
-        """Return True for each node that has one of its pods, even a terminating one.
+        return np.array([pod is not None for pod in self._oldest_pods(nodes)], dtype=np.bool_)
+
+    def states(self, nodes: Nodes) -> Floats:
+        """Return the DaemonSet's row of an `Observation`."""
+        is_wanted = nodes.selected_by(self.shape)
+        if not is_wanted.any():
+            return np.full(len(nodes), UNWANTED)
+        if_wanted = [MISSING if pod is None else max(pod.scheduled_at_s, 0.0) for pod in self._oldest_pods(nodes)]
+        return np.where(is_wanted, if_wanted, UNWANTED)
+
+    def pod_requests(self, nodes: Nodes, resources: Sequence[str]) -> Floats:
+        """Return what its pod takes from each node, in shape (resources, nodes). The template may differ."""
+        taken = [{} if pod is None else {**pod.requests, "pods": 1} for pod in self._oldest_pods(nodes)]
+        return np.array([[each.get(name, 0) for each in taken] for name in resources], dtype=np.float64)
+
+    def _oldest_pods(self, nodes: Nodes) -> list[Pod | None]:
+        """Return its oldest pod on each node, even a terminating one.
 
         The labels decide, because reading the owners in `Node.pods` takes a second for 150,000 pods.
         """
-        found = np.zeros(len(nodes), dtype=np.bool_)
-        for labels in self.label_sets:
-            found |= nodes.count_pods(labels, self.namespace) > 0
-        return found
-
-    def presence(self, nodes: Nodes) -> NDArray[np.int64]:
-        """Return the `Presence` on each node."""
-        is_wanted = nodes.selected_by(self.shape)
-        if not is_wanted.any():
-            return np.full(len(nodes), Presence.UNWANTED.value)
-        if_wanted = np.where(self.has_pod(nodes), Presence.PRESENT.value, Presence.MISSING.value)
-        return np.where(is_wanted, if_wanted, Presence.UNWANTED.value)
+        by_node = zip(*(nodes.pods_with(labels, self.namespace) for labels in self.label_sets), strict=True)
+        return [min(chain(*found), key=attrgetter("scheduled_at_s"), default=None) for found in by_node]
 
 
 def read_daemon(plugin: Plugin, daemon_set: Object) -> Daemon | None:

@@ -3,7 +3,7 @@
 A node keeps room for a missing DaemonSet pod only while all of these hold:
 
 - The node's wait for that pod has not ended; see `waits`.
-- The DaemonSet's pod fits on the node. Otherwise the room would stay empty.
+- The DaemonSet's pod fits on the node. Otherwise the node keeps only what the last pod has freed; see `handovers`.
 - The pod that is being scheduled has no higher priority, as with a nominated pod.
 
 The plugin takes no part in the searches for victims and for nodes to reserve. It would take a victim for a missing pod,
@@ -12,23 +12,41 @@ and a wait of minutes would cause extra evictions or end a reservation of hours.
 The CPU time that the plugin adds to each pod grows with the number of DaemonSets.
 """
 
+import asyncio
 import math
+from contextlib import closing
 from hashlib import blake2b
 from typing import Final
 
 import numpy as np
-from numpy.typing import NDArray
 
 from berth.contrib.daemon_set_room.daemons import Daemon, read_daemon
-from berth.contrib.daemon_set_room.room import Claim, blocking_claims
+from berth.contrib.daemon_set_room.observation import Floats, Observation
+from berth.contrib.daemon_set_room.reports import Reports
+from berth.contrib.daemon_set_room.room import Claim, room_in_the_way
 from berth.contrib.daemon_set_room.waits import Waits
-from berth.v1 import SKIP, Answer, Args, Duration, Node, Nodes, Object, Plugin, Pod, Refusals, Watch, not_before
+from berth.v1 import (
+    SKIP,
+    Answer,
+    Args,
+    Duration,
+    Node,
+    Nodes,
+    Object,
+    Permission,
+    Plugin,
+    Pod,
+    Refusals,
+    Watch,
+    not_before,
+)
 
 REASON: Final = "node(s) kept room for a DaemonSet's pod"
 """Everyone who may read the rejected pod sees this text, so it names no DaemonSet."""
 
 _NODE_ID_BYTES: Final = 6  # `Nodes.cached` stores float64, which is exact up to 53 bits
 _LONGEST_KEEP_S: Final = 3600  # a healthy controller needs seconds, and a broken DaemonSet idles nodes for this long
+_USUAL_RESOURCES: Final = ("cpu", "memory", "pods")  # an old pod may request them although no template does
 
 
 class DaemonSetRoomArgs(Args, frozen=True):
@@ -52,16 +70,20 @@ class DaemonSetRoom(Plugin):
     looks_at = "pods"
     ignorable = True  # the room is a convenience, which is not worth a failed pod
     skips_what_ifs = True
+    run_only_reports = True
     args: DaemonSetRoomArgs
     daemon_sets = Watch("apps/v1", "daemonsets")
     classes = Watch("scheduling.k8s.io/v1", "priorityclasses")
+    posts_events = Permission("events.k8s.io/v1", "events", "create")
 
     def __init__(self) -> None:
         self.waits = Waits()
         self._objects: tuple[Object, ...] = ()
         self._read: dict[tuple[str, str], tuple[object, Daemon | None]] = {}
         self._daemons: tuple[Daemon, ...] = ()
-        self._daemon_keys: tuple[tuple[str, str, str, int], ...] = ()
+        self._uids: tuple[tuple[str, str, str], ...] = ()
+        self._generations: tuple[int, ...] = ()
+        self._resources: tuple[str, ...] = ()
         self._presence_inputs: object = ()
 
     def pre_filter(self, pod: Pod) -> Answer:
@@ -75,35 +97,54 @@ class DaemonSetRoom(Plugin):
 
     def filter_nodes(self, pod: Pod, nodes: Nodes) -> Refusals:
         ends_s = np.full(len(nodes), math.inf)
-        for claim in blocking_claims(pod, nodes, pod.memo.get(Claim, ())):
-            np.minimum(ends_s, claim.ends_s, out=ends_s, where=claim.ends_s > 0)
+        for room in room_in_the_way(pod, nodes, pod.memo.get(Claim, ())):
+            np.minimum(ends_s, room.ends_s, out=ends_s, where=room.ends_s > 0)
         # A pod that has preempted for a node must keep that node, or it would evict more pods elsewhere.
         if (nominated := pod.status.nominated_node_name) and nominated in (names := nodes.names):
             ends_s[names.index(nominated)] = math.inf
         return {not_before(end_s, REASON): ends_s == end_s for end_s in np.unique(ends_s[ends_s < math.inf]).tolist()}
 
+    async def run(self) -> None:
+        """Report the DaemonSets whose pods do not come. This starts no wait."""
+        keep_for_s = self.args.keep_for.seconds
+        with closing(Reports(self.api, keep_for_s)) as reports:
+            while True:
+                self._read_daemon_sets()
+                await reports.update(self._daemons, self._observation(), self.now())
+                await asyncio.sleep(keep_for_s / 2)
+
     def daemons_in_the_way(self, pod: Pod, node_names: frozenset[str]) -> list[Daemon]:
         """Return the DaemonSets whose room keeps the pod off any of these nodes, for `kubectl why`."""
         nodes = self.nodes
         is_asked = np.array([name in node_names for name in nodes.names], dtype=np.bool_)
-        claims = blocking_claims(pod, nodes, self._claims(pod, self._current_waits()))
-        return [claim.daemon for claim in claims if claim.ends_s[is_asked].any()]
+        kept = room_in_the_way(pod, nodes, self._claims(pod, self._current_waits()))
+        return [room.daemon for room in kept if room.ends_s[is_asked].any()]
 
     def _current_waits(self) -> Waits:
         self._read_daemon_sets()
         if not self._daemons and not self.waits.deadlines_s.any():  # a deadline outlasts a recreated DaemonSet
             return Waits()
-        seen = self.nodes.cached(self._observe, self._presence_inputs)
-        observation = self._daemon_keys, seen[0], seen[1:]
+        seen = self._observation()
         # Reading the time makes cached results expire each second, so a cluster without waits avoids that.
         has_wait_ended = self.waits.next_end_s < math.inf and self.waits.next_end_s <= self.now()
-        if self.waits.has_seen(*observation) and not has_wait_ended:
+        if self.waits.seen.equals(seen) and not has_wait_ended:
             return self.waits
-        return self.waits.after_seeing(*observation, self.now(), self.args.keep_for.seconds)
+        by_daemon = self.nodes.cached(self._pod_requests, (self._presence_inputs, self._resources))
+        requests = {name: by_daemon[:, index] for index, name in enumerate(self._resources)}
+        return self.waits.after_seeing(seen, requests, self.now(), self.args.keep_for.seconds)
 
-    def _observe(self, nodes: Nodes) -> NDArray[np.float64]:
-        """Return one row with the IDs of the nodes, and one row with the `Presence` of each DaemonSet."""
-        return np.array([list(map(_node_id, nodes)), *(daemon.presence(nodes) for daemon in self._daemons)], np.float64)
+    def _observation(self) -> Observation:
+        rows = self.nodes.cached(self._observe, self._presence_inputs)
+        return Observation(self._uids, self._generations, rows[0], rows[1:])
+
+    def _observe(self, nodes: Nodes) -> Floats:
+        """Return one row with the IDs of the nodes, and one row with the states of each DaemonSet."""
+        return np.array([list(map(_node_id, nodes)), *(daemon.states(nodes) for daemon in self._daemons)], np.float64)
+
+    def _pod_requests(self, nodes: Nodes) -> Floats:
+        """Return the requests of the DaemonSets' pods, in shape (DaemonSets, resources, nodes)."""
+        requests = [daemon.pod_requests(nodes, self._resources) for daemon in self._daemons]
+        return np.reshape(requests, (len(self._daemons), len(self._resources), len(nodes)))
 
     def _read_daemon_sets(self) -> None:
         """Refresh the cached `Daemon`s. A DaemonSet is read again only if more than its status has changed."""
@@ -121,18 +162,30 @@ class DaemonSetRoom(Plugin):
         self._objects = objects
         self._read = read
         self._daemons = tuple(daemon for _, (_, daemon) in sorted(read.items()) if daemon)
-        self._daemon_keys = tuple(daemon.key for daemon in self._daemons)
+        self._uids = tuple((each.namespace, each.name, each.uid) for each in self._daemons)
+        self._generations = tuple(each.generation for each in self._daemons)
+        self._resources = tuple(
+            sorted({*_USUAL_RESOURCES, *(name for each in self._daemons for name in each.requests)})
+        )
         self._presence_inputs = [(each.namespace, each.label_sets, each.shape.selection) for each in self._daemons]
 
     def _claims(self, pod: Pod, waits: Waits) -> list[Claim]:
         """Return the claims that the pod must respect, the highest priority first."""
         if not waits.running:
             return []
-        if any(owner.kind == "DaemonSet" for owner in pod.metadata.owner_references):
-            return []
-        claims = [Claim(self._daemons[row], ends_s) for row, ends_s in waits.running.items()]
+        claims = [self._claim(row, waits) for row in waits.running]
+        if owners := {owner.name for owner in pod.metadata.owner_references if owner.kind == "DaemonSet"}:
+            # Only freed room has one owner. If DaemonSets left any other room to each other, none would get it.
+            own = {(pod.metadata.namespace, name) for name in owners}
+            others = (each for each in claims if (each.daemon.namespace, each.daemon.name) not in own)
+            claims = [each._replace(ends_s=np.zeros_like(each.ends_s)) for each in others if each.handover_ends_s.any()]
         claims.sort(key=lambda claim: -self._priority(claim.daemon))
         return [claim for claim in claims if self._priority(claim.daemon) >= (pod.spec.priority or 0)]
+
+    def _claim(self, row: int, waits: Waits) -> Claim:
+        ends_s = waits.running[row]
+        freed = {name: amounts[row] for name, amounts in waits.handovers.requests.items()}
+        return Claim(self._daemons[row], ends_s, waits.handovers.ends_s[row] * (ends_s > 0), freed)
 
     def _priority(self, daemon: Daemon) -> int:
         if named := self.classes.get(daemon.priority_class_name):

@@ -138,9 +138,13 @@ class Adapter:
         return bool(self._timers.awaited)
 
     @property
+    def depends_on_run(self) -> bool:
+        return self.methods.run and not self.plugin.run_only_reports
+
+    @property
     def has_outside_data(self) -> bool:
         """True if the plugin's results may depend on the time or on external data, and not only on API objects."""
-        return bool(self.methods.run or self._timers or self._link.timed_points)
+        return bool(self.depends_on_run or self._timers or self._link.timed_points)
 
     @property
     def changes_with_time(self) -> bool:
@@ -209,7 +213,7 @@ class Adapter:
         link = self._link
         if link.point in link.timed_points:
             self._has_rejected_by_time = True
-            if not (self.methods.run or self._timers or link.names_times or link.changes):
+            if not (self.depends_on_run or self._timers or link.names_times or link.changes):
                 self._guard.warn(_NOT_WOKEN)
 
     # -- the queue ------------------------------------------------------------------------------------------------

@@ -46,6 +46,10 @@ def _real_pods(table: NodeTable, name: str) -> Iterable[Pod]:
     return () if row is None else map(Pod, table.pods(row).values())
 
 
+def _matcher(labels: frozenset[tuple[str, str]], namespace: str | None) -> Callable[[PodInfo], bool]:
+    return lambda pod: labels <= pod.label_set[1] and namespace in (None, pod.label_set[0])
+
+
 def _devices(inventory: Inventory, node: node_api.Node) -> Iterable[Device]:
     version = inventory.classes_version
     return [Device(each, inventory, version) for each in inventory.of(node)]
@@ -248,14 +252,17 @@ class Nodes:
         """The number of pods that have all these *labels*, in one namespace or in all."""
         wanted = frozenset(labels.items())
         pods = self._table.pods
-
-        def matches(pod: PodInfo) -> bool:
-            return wanted <= pod.label_set[1] and namespace in (None, pod.label_set[0])
+        matches = _matcher(wanted, namespace)
 
         def count(rows: Rows) -> Amounts:
             return np.array([sum(map(matches, pods(row).values())) for row in rows.tolist()], dtype=np.int64)
 
         return self._total((wanted, namespace), count, matches)
+
+    def pods_with(self, labels: Mapping[str, str], namespace: str | None = None) -> list[list[Pod]]:
+        """The pods that `count_pods` counts. Unlike with `Node.pods`, `cached` misses a new status or annotation."""
+        matches = _matcher(frozenset(labels.items()), namespace)
+        return [list(map(Pod, filter(matches, pods))) for pods in self._pods()]
 
     def count_terminating(self) -> Amounts:
         """The number of terminating pods. It is slow, so use `cached`."""

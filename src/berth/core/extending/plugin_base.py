@@ -185,6 +185,7 @@ class Plugin:
         ignorable: if True, an error in the plugin does not fail the pod.
         skips_what_ifs: if True, `pre_filter` and `filter` take no part in the searches for victims, reservations and
             placeholders. Use it for rejections that end within minutes.
+        run_only_reports: if True, no result depends on `run`, so a simulation does not warn that it leaves `run` out.
         whole: if True, `Pod.whole` and `Node.whole` work. Berth then keeps the JSON of all pods and nodes.
         reads_devices: if True, `Node.devices`, `shape_of` and `demand` work.
         after_preferences: if True, it scores only the nodes that best meet the pod's soft spread, preferred affinities
@@ -198,6 +199,7 @@ class Plugin:
     looks_at: ClassVar[Literal["anything", "pods", "node"]] = "anything"
     ignorable: ClassVar[bool] = False
     skips_what_ifs: ClassVar[bool] = False
+    run_only_reports: ClassVar[bool] = False
     whole: ClassVar[bool] = False
     reads_devices: ClassVar[bool] = False
     after_preferences: bool = False

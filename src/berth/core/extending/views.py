@@ -183,6 +183,13 @@ class Pod(ReadOnly):
             Counter({name: amount(name, nano) for name, nano in pod_limits(self._info.pod).items()})
         )
 
+    @property
+    def scheduled_at_s(self) -> float:
+        """The time at which the pod was bound, in seconds since 1970. Infinite until the API server shows that time."""
+        if self._reads is not None:
+            self._reads.add(("pod", "status", "conditions"))
+        return self._info.scheduled_at_s
+
     @cached_property
     def template(self) -> bytes:
         """A short key that is equal for pods with the same `spec`, apart from node name and volumes."""

@@ -63,7 +63,7 @@ def notes_on_plugins(scheduler: Scheduler, start_s: float) -> Iterator[str]:
     """Yield notes about user plugins: the methods and timers that were not simulated, errors, and warnings."""
     for adapter in adapters_of(scheduler.profiles.values()):
         start = f"The plugin {adapter.name}"
-        if adapter.methods.run:
+        if adapter.depends_on_run:
             yield f"{start}{WITHOUT_DATA} its run{_MAY_DIFFER} A timer can be simulated."
         if timers := adapter.timers_without_data():
             why = "That has failed." if TIMER in adapter.faults else "berth simulate --play-timers calls it."
