@@ -4,6 +4,7 @@ The runs without the plugin show that the scenes lose the race otherwise.
 """
 
 import json
+import time
 from contextlib import closing
 
 import pytest
@@ -16,11 +17,13 @@ from testkit.servers.controlplane import ControlPlane, free_ports
 from berth.cli.commands.doctor import doctor
 from berth.cli.commands.dump import dump
 from berth.cli.commands.explain import explain
+from berth.cli.commands.replay import replay
 from berth.cli.commands.simulate import simulate
 
 pytestmark = [pytest.mark.real, pytest.mark.any_version, pytest.mark.timeout(300)]
 
 NAMES = ("a", "b", "c", "d")
+KEEP_S = 5
 DAEMON_SETS = "/apis/apps/v1/namespaces/default/daemonsets"
 READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
 WITHOUT = pytest.param(False, id="without the plugin", marks=pytest.mark.repeated)
@@ -100,6 +103,53 @@ def test_a_rollout_on_four_full_nodes(scene, has_plugin):
     assert (updated == 4) == has_plugin
     assert jobs <= scene.pending() | scene.placements().keys()
     assert scene.events("Preempted") == []
+
+
+def test_rollouts_keep_their_room_beside_a_broken_daemon_set(envtest_assets, tmp_path):
+    """The broken DaemonSet lacks its service account. The second rollout raises the request, and is undone."""
+    profile = {
+        "schedulerName": "default-scheduler",
+        "plugins": {"multiPoint": {"enabled": [{"name": "DaemonSetRoom"}]}},
+        "pluginConfig": [{"name": "DaemonSetRoom", "args": {"keepFor": f"{KEEP_S}s"}}],
+    }
+    broken = a_daemon_set("broken", "10m")
+    broken["spec"]["template"]["spec"]["serviceAccountName"] = "missing"
+    (port,) = free_ports(1)
+
+    def roll_out(version, cpu):
+        template = a_daemon_set("logs", cpu)["spec"]["template"]
+        template["metadata"]["labels"]["version"] = str(version)
+        scene.api.patch(f"{DAEMON_SETS}/logs", {"spec": {"template": template}})
+
+    with (
+        ControlPlane(envtest_assets, service_accounts=True) as plane,
+        closing(Scene(RealCluster(plane), tmp_path)) as scene,
+    ):
+        plane.start_controller_manager("--controllers=daemonset,serviceaccount")
+        reviews = (f"--{each}-kubeconfig={plane.admin_kubeconfig}" for each in ("authentication", "authorization"))
+        flags = "--bind-address=127.0.0.1", f"--secure-port={port}", *reviews
+        scene.start_scheduler(*flags, f"--record={tmp_path / 'records'}", config={**ALONE, "profiles": [profile]})
+        scene.create(*(a_node(name, cpu="2") for name in NAMES), a_daemon_set("logs", "500m"))
+        scene.until("the first version runs", lambda: daemon_pods(scene, 1) == (4, 0))
+        jobs = submit_jobs(scene, 16, "500m")
+        scene.create(broken)
+        scene.create(a_pod("starts-the-wait", cpu="3"))
+        event, *_ = scene.until("the broken DaemonSet is reported", lambda: scene.events("PodsOverdue"))
+        assert (event["regarding"]["name"], event["note"][:12]) == ("broken", "4 nodes have")
+        metrics = ApiClient(f"https://127.0.0.1:{port}", token=plane.token_of("admin")).request("GET", "/metrics")
+        assert 'berth_daemon_set_overdue_nodes{daemonset="broken",namespace="default"} 4' in metrics
+
+        roll_out(2, "500m")
+        scene.until("the rollout ends or is stuck", lambda: (counts := daemon_pods(scene, 2))[0] == 4 or counts[1])
+        assert daemon_pods(scene, 2) == (4, 0)
+
+        time.sleep(KEEP_S)  # only a pod that has stayed hands its room over
+        roll_out(3, "600m")
+        scene.until("the larger pod does not fit", lambda: daemon_pods(scene, 3) == (0, 1))
+        roll_out(2, "500m")
+        scene.until("each node has its agent", lambda: daemon_pods(scene, 2) == (4, 0))
+        assert (len(jobs & scene.placements().keys()), scene.events("Preempted")) == (12, [])
+    assert replay([str(tmp_path / "records")]) == 0
 
 
 @pytest.mark.repeated

@@ -51,6 +51,7 @@ from berth.core.framework.interface import (
 )
 from berth.core.framework.preemption.eligibility import DISABLED, UNDELETABLE, block_if_undeletable
 from berth.core.framework.preemption.victim_units import whole_units
+from berth.core.framework.recorded_rejections import RecordedRejections
 from berth.core.framework.status import SKIP, SUCCESS, Code, PluginError, Status, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.framework.user_plugin_messages import (
@@ -105,6 +106,8 @@ class Adapter:
         self._view_key = StateKey[Pod](f"{link.name}/pod")
         self._relative_key = StateKey[bool](f"{link.name}/relative")  # set if `pre_score` has read the feasible nodes
         self._filter = NodeFilter(plugin, link)
+        self._is_recorded = self.traits.skips_what_ifs and bool(link.watched)
+        self._recording = link.handle.cluster.attached(RecordedRejections)
         self._has_rejected_by_time = False
         self._has_refused_pods = False  # in `pre_filter`
         self._uncached_results = 0
@@ -277,41 +280,36 @@ class Adapter:
 
         if self.traits.skips_what_ifs and self._link.handle.cluster.is_what_if:
             return SKIP_FILTER
+        if self._is_replayed:
+            return PreFilterResult(SUCCESS)
         view = self._view(state, pod)
         return self._guard.call("PreFilter", view, ask, SKIP_FILTER)
 
+    @property
+    def _is_replayed(self) -> bool:
+        return self._is_recorded and self._recording.is_replaying(self.name)
+
     def sign(self, pod: PodInfo) -> Hashable:
-        return self._rejections.signature(pod)
+        return pod.spec_template if self._is_replayed else self._rejections.signature(pod)
 
     def epoch(self) -> Hashable:
         self._filter.trim_codes()
         self._link.views.update()
-        return self._link.epoch(), self._link.views.detail_changes, self._uncached_results
+        return self._link.epoch(), self._link.views.detail_changes, self._uncached_results, self._recording.num_replays
 
     def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
-        def ask(some: NodeView) -> Rejections | None:
-            return self._guard.call("Filter", view, partial(self._filter.ask, view, some), None)
-
         if not len(nodes.rows):
             return np.zeros(0, dtype=np.int16)
         if self.traits.skips_what_ifs and self._link.handle.cluster.is_what_if:
             self._uncached_results += 1  # a real attempt must not get this result from a cache
             return np.zeros(len(nodes.rows), dtype=np.int16)
-        view = self._view(state, pod)
-        views = self._link.views
-        views.update()
-        if not self._is_cached:
-            if not nodes.is_what_if:
-                self._filter.trim_codes()
-            codes = ask(nodes)
-        elif nodes.is_what_if and views.with_pods:
-            codes = ask(nodes)
-            self._rejections.note_reads(view)
-        else:
-            codes = self._rejections.answers(view, nodes.rows, lambda rows: ask(NodeView(rows)))
+        codes = self._filter_codes(state, pod, nodes)
         if codes is None:
             self._uncached_results += 1  # the core must not cache the result of an error
             return np.zeros(len(nodes.rows), dtype=np.int16)
+        if self._is_recorded and len(rejected := np.flatnonzero(codes)):
+            self._uncached_results += 1  # each cycle must get its rejections here, to record them
+            self._recording.note(self.name, pod, nodes.at(rejected), map(self.rejection, codes[rejected]))
         until_s = self._filter.until_s
         if until_s and (ends_s := [until_s[code] for code in set(codes.tolist()) if code in until_s]):
             self._uncached_results += 1  # or an equal pod would not be requeued
@@ -319,6 +317,27 @@ class Adapter:
         elif self._link.timed_points and codes.any():
             self._check_timed_rejection()
         return codes
+
+    def _filter_codes(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections | None:
+        """Return the results from a recording, the cache or the plugin. Return None if the plugin is left out."""
+
+        def ask(some: NodeView) -> Rejections | None:
+            return self._guard.call("Filter", view, partial(self._filter.ask, view, some), None)
+
+        if self._is_replayed:
+            return self._filter.codes_of(self._recording.recall(self.name, pod, nodes))
+        view = self._view(state, pod)
+        views = self._link.views
+        views.update()
+        if not self._is_cached:
+            if not nodes.is_what_if:
+                self._filter.trim_codes()
+            return ask(nodes)
+        if nodes.is_what_if and views.with_pods:
+            codes = ask(nodes)
+            self._rejections.note_reads(view)
+            return codes
+        return self._rejections.answers(view, nodes.rows, lambda rows: ask(NodeView(rows)))
 
     def rejection(self, code: int) -> Status:
         return self._filter.statuses[code]

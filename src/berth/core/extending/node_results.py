@@ -5,7 +5,7 @@ in Python would run for every node.
 """
 
 import math
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from copy import deepcopy
 from itertools import count
 from typing import Any, Final
@@ -146,6 +146,11 @@ class NodeFilter:
             if rejection := self._code(reason or ""):
                 codes[mask] = rejection
         return codes
+
+    def codes_of(self, statuses: Iterable[Status | None]) -> Rejections:
+        """Return the codes of recorded rejections. None stands for an accepted node."""
+        codes = [0 if each is None else self._code(Reason(each.code, each.message)) for each in statuses]
+        return np.array(codes, dtype=np.int16)
 
     def _code(self, answer: object) -> int:
         if type(answer) is Reason and self._link.present(answer) is None:

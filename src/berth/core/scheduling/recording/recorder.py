@@ -3,12 +3,12 @@
 Encoding is left to the journal. No decision is recorded for a pod group that is invalid or incomplete.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from msgspec.structs import replace
 
-from berth.api.meta import PodKey, PodUid
+from berth.api.meta import NodeName, PodKey, PodUid
 from berth.core.cluster.gpu_model_in_cycle import TriedModels
 from berth.core.cluster.kubelet_rejections import KubeletRejections
 from berth.core.cluster.pods import PodInfo
@@ -17,13 +17,21 @@ from berth.core.cluster.stores.kinds import NODE, POD, RESOURCE_SLICE
 from berth.core.cluster.stores.objects import Kind
 from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.framework.must_wait import CUT_SHORT, Progress
+from berth.core.framework.recorded_rejections import CycleRejections, RecordedRejections
 from berth.core.framework.status import Status
 from berth.core.messages.core_events import CoreEvent, Difference, ObjectDeleted, ObjectUpdated
 from berth.core.scheduling.binding_cycle import AssumedPod, FittingResize
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.pod_cycle import CycleOutcome
 from berth.core.scheduling.recording.journal import Journal
-from berth.core.scheduling.recording.lines import KINDS, DecisionLine, ExtenderAnswers, GroupInputs, ObjectLine
+from berth.core.scheduling.recording.lines import (
+    KINDS,
+    DecisionLine,
+    ExtenderAnswers,
+    GroupInputs,
+    ObjectLine,
+    PluginRejection,
+)
 from berth.core.scheduling.recording.unwatched_state import Assumptions, RecordedUsage
 from berth.core.search.gangs.cycle import GroupCycle
 from berth.core.search.gangs.cycle_types import RootDecision
@@ -43,6 +51,7 @@ class Recorder:
         self._cluster = core.cluster
         self._tasks = core.tasks
         self._kubelet_rejections = core.cluster.attached(KubeletRejections)
+        self._rejections = core.cluster.attached(RecordedRejections)
         self._profiles = core.profiles
         self._finders = core.profiles.finders  # each new configuration replaces this mapping
         self._journal = journal
@@ -58,6 +67,7 @@ class Recorder:
     def close(self) -> None:
         self.catch_up()
         self._assumptions.close()
+        self._rejections.noted = None
 
     def catch_up(self) -> None:
         """Record the changes that no watch reports, such as assumed pods and nominations, since the last call.
@@ -68,6 +78,7 @@ class Recorder:
         self._assumptions.report(self._tasks.now_s, self._write)
 
     def event_begins(self, event: CoreEvent, now_s: float) -> None:
+        self._rejections.noted = None  # a suspended cycle has ended without a decision
         self._assumptions.report(self._tasks.now_s, self._write)
         if self._finders is not self._profiles.finders:
             self._finders = self._profiles.finders
@@ -86,7 +97,7 @@ class Recorder:
         else:
             self._write(ObjectLine(t=now_s, kind=name, now=obj, audit=event.label))
 
-    def cycle_begins(self, finder: NodeFinder) -> None:
+    def cycle_begins(self, finder: NodeFinder, progress: Progress | None = None) -> None:
         """Prepare to record the scheduling cycle of a pod or gang: write the pending state changes first.
 
         Also note the node at which *finder* will start to search, so that a replay can evaluate the same nodes.
@@ -95,6 +106,8 @@ class Recorder:
         self._sample_start = finder.sampler.start
         self._num_timeouts = self._cluster.device_claims.num_timeouts
         self._found = None
+        # A cycle that is resumed after an extender's answer does not run its filters again.
+        self._rejections.noted = {} if progress is None else progress.kept.setdefault(RecordedRejections, {})
 
     def nodes_found(self, found: Found) -> None:
         self._found = found
@@ -166,6 +179,10 @@ class Recorder:
         backoff = self._cluster.preemption_backoff
         now_s = self._tasks.now_s
         claims = self._cluster.device_claims
+        rejections = self._rejections.noted or {}
+        self._rejections.noted = None
+        if progress is not None:  # the next chunk of a gang has a decision of its own
+            progress.kept.pop(RecordedRejections, None)
         return DecisionLine(
             t=now_s,
             out="bind",
@@ -183,6 +200,7 @@ class Recorder:
             unwanted=tuple(sorted(claims.unwanted)),
             models=self._cluster.attached(TriedModels).by_pod,
             closed={pod.key: names for pod in pods if (names := self._kubelet_rejections.excluded_nodes_for(pod))},
+            rejections=tuple(_by_reason(rejections)),
             extenders=None if extenders is None else _answers_of(extenders),
         )
 
@@ -219,6 +237,15 @@ def _group_inputs(cycle: GroupCycle) -> GroupInputs:
         return inputs
     planned = {uid: "" if last.has_changed(cluster, uid) else node.metadata.name for uid, node in last.nodes.items()}
     return replace(inputs, awaited=tuple(each.uid for each in last.victims_left(cluster)), planned=planned)
+
+
+def _by_reason(rejections: CycleRejections) -> Iterator[PluginRejection]:
+    for (plugin, _), (pod, statuses) in rejections.items():
+        nodes: dict[Status, list[tuple[NodeName, int]]] = {}
+        for node, status in statuses.items():
+            nodes.setdefault(status, []).append(node)
+        for status, rejected in nodes.items():
+            yield PluginRejection(plugin=plugin, pod=pod.key, status=status, nodes=rejected)
 
 
 def _answers_of(queries: ExtenderQueries) -> ExtenderAnswers:

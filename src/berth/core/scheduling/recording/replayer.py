@@ -25,6 +25,7 @@ from berth.core.cluster.stores.kinds import RESOURCE_CLAIM
 from berth.core.cluster.table.nodes import NodeTable
 from berth.core.framework.group_interface import PreemptionRound
 from berth.core.framework.interface import Victims
+from berth.core.framework.recorded_rejections import CycleRejections, NodeState, PodRejections, RecordedRejections
 from berth.core.messages.extender_calls import FilterReply, PreemptReply, PrioritizeReply
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.core_state import CoreState
@@ -104,6 +105,7 @@ class Replayer:
             raise NotReplayableError(_TIME_LIMIT)
         self._replayed.clear()
         self._cluster.attached(KubeletRejections).replay(line.closed)
+        self._cluster.attached(RecordedRejections).replay(self._rejections(line))
         self._cluster.device_claims.are_shared = lambda: line.shared_devices
         self._cluster.device_claims.collided = set(line.collided)
         claims = self._cluster.objects.list(RESOURCE_CLAIM) if line.unwanted else ()
@@ -122,6 +124,14 @@ class Replayer:
         if self._replayed.decision.cut_short:
             raise NotReplayableError(_TIME_LIMIT)
         return copy(self._replayed)
+
+    def _rejections(self, line: DecisionLine) -> CycleRejections:
+        found: CycleRejections = {}
+        for each in line.rejections:
+            pod = self._cluster.info(self._cluster.unscheduled.get(each.pod) or self._bound_pod(each.pod))
+            known = found.setdefault((each.plugin, pod.spec_template), PodRejections(pod, {}))
+            known.statuses.update((NodeState(*node), each.status) for node in each.nodes)
+        return found
 
     def _replay_pod(self, line: DecisionLine) -> None:
         cluster = self._cluster
