@@ -72,6 +72,7 @@ class PodEvent(msgspec.Struct, frozen=True):
     """A change of the pod ``namespace/name``. For a new pod, *replaces* names its deleted predecessor, if any.
 
     If the change interrupts the pod's work, *checkpoint_s* is the time of the last checkpoint of that work, if any.
+    For a preemption or an eviction, *message* is that of the pod's condition.
     """
 
     at_s: float
@@ -80,6 +81,7 @@ class PodEvent(msgspec.Struct, frozen=True):
     node: str = ""
     replaces: str = ""
     checkpoint_s: float | None = None
+    message: str = ""
 
 
 class _Timer(NamedTuple):
@@ -151,7 +153,7 @@ class PodLifecycle:
         if old is None:
             self._created(new)
         if not _node(new):
-            became_unschedulable = old and _reason(new, "PodScheduled") and not _reason(old, "PodScheduled")
+            became_unschedulable = old and _is_unschedulable(new) and not _is_unschedulable(old)
             if became_unschedulable:
                 self._record("unschedulable", new)
             lost_nomination = old is not None and _is_nominated(old) and not _is_nominated(new)
@@ -263,8 +265,9 @@ class PodLifecycle:
 
     def _deleted(self, old: JsonObject, pod: JsonObject) -> None:
         checkpoint_s = self._checkpoints.interrupt(_name(pod), self._server.now_s)
-        if disruption := _DISRUPTIONS.get(_reason(pod, "DisruptionTarget")):
-            self._record(disruption, pod, checkpoint_s=checkpoint_s)
+        condition = _condition(pod, "DisruptionTarget")
+        if disruption := _DISRUPTIONS.get(condition.get("reason", "")):
+            self._record(disruption, pod, checkpoint_s=checkpoint_s, message=condition.get("message", ""))
         self._set_timer(pod, "gone", _deletion_s(pod))
         if is_active(old):
             self._stopped(pod)
@@ -339,8 +342,10 @@ class PodLifecycle:
     def _set_timer(self, pod: JsonObject, step: _Step, at_s: float) -> None:
         heappush(self._timers, _Timer(at_s, key_in_store(pod), pod["metadata"]["uid"], step))
 
-    def _record(self, what: PodChange, pod: JsonObject, replaces: str = "", checkpoint_s: float | None = None) -> None:
-        self.history.append(PodEvent(self._server.now_s, what, _name(pod), _node(pod), replaces, checkpoint_s))
+    def _record(
+        self, what: PodChange, pod: JsonObject, replaces: str = "", checkpoint_s: float | None = None, message: str = ""
+    ) -> None:
+        self.history.append(PodEvent(self._server.now_s, what, _name(pod), _node(pod), replaces, checkpoint_s, message))
         if self._returning or what == "preempted":
             self._detect_livelock(what, _name(pod), replaces)
 
@@ -392,6 +397,10 @@ def _deletion_s(pod: JsonObject) -> float:
     return parse_time(pod["metadata"]["deletionTimestamp"]).timestamp()
 
 
-def _reason(pod: JsonObject, condition: str) -> str:
+def _is_unschedulable(pod: JsonObject) -> bool:
+    return bool(_condition(pod, "PodScheduled").get("reason"))
+
+
+def _condition(pod: JsonObject, kind: str) -> JsonObject:
     conditions = items(section(pod, "status"), "conditions")
-    return next((each.get("reason", "") for each in conditions if each.get("type") == condition), "")
+    return next((each for each in conditions if each.get("type") == kind), {})
