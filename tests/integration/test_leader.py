@@ -21,7 +21,8 @@ import yaml
 from e2e import helm
 from e2e.helm import CHART
 from msgspec.structs import replace
-from testkit.browser import berth_ui
+from playwright.async_api import Browser, Page, expect
+from testkit.browser import berth_ui, chromium, opened
 from testkit.fakes.http_api import FakeServer
 from testkit.fakes.proxies import FakeProxy
 from testkit.live.manifests import a_node, a_pod, a_taint
@@ -36,6 +37,7 @@ from berth.api.json_objects import JsonObject, replaced
 from berth.cli.commands.dump import dump
 from berth.cli.commands.explain import explain
 from berth.cli.commands.queues import queues
+from berth.cli.commands.ui import ui
 from berth.kube.caller_tokens import POLICY_MESSAGE, UserInfo, audiences_of
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
 from berth.kube.leases import CONTACT_ANNOTATION, Contact
@@ -61,6 +63,7 @@ RIGHTS: dict[str, dict[str, list[JsonObject]]] = {  # by user and namespace, bes
     "developer": {"default": [OWN_PODS], "": [{"nonResourceURLs": ["/dump", "/ui/*"], "verbs": ["get"]}]},
     "neighbour": {"default": [OWN_PODS], "secret-team": [LISTS]},
     "lister": {"": [OWN_PODS, LISTS, {"nonResourceURLs": ["/dump", "/configz"], "verbs": ["get"]}]},
+    "viewer": {"": [LISTS, {"nonResourceURLs": ["/ui/*", "/dump", "/configz"], "verbs": ["get"]}]},
     "outsider": {"": [OWN_PODS, LISTS, {"apiGroups": ["*"], "resources": ["leases"], "verbs": ["list"]}]},
 }
 RIGHTS["token-only"] = {
@@ -228,11 +231,59 @@ def test_berth_ui_shows_the_leaders_state_and_remedies_from_a_copy(installed: In
     assert "node" in {each["kind"] for each in found["repairs"]}
 
 
+@pytest.fixture
+async def browser() -> AsyncIterator[Browser]:
+    async with chromium() as started:
+        yield started
+
+
+@pytest.mark.any_version
+async def test_the_page_in_a_browser_shows_each_user_what_that_user_may_see(
+    installed: Installed, browser: Browser, tmp_path: Path
+) -> None:
+    @asynccontextmanager
+    async def page_of(user: str) -> AsyncIterator[Page]:
+        flags = f"--kubeconfig={installed.plane.kubeconfig_for(user)}", "--leader-namespace=berth"
+        with ExitStack() as stack:
+            url = await asyncio.to_thread(stack.enter_context, berth_ui(*flags))  # the server runs its own event loop
+            async with opened(browser, url) as page:
+                yield page
+
+    scene = Scene(RealCluster(installed.plane), tmp_path)
+    async with page_of("viewer") as page:
+        await expect(page.locator("#source")).to_contain_text("the leader; ")
+        await expect(page.locator("#age")).to_contain_text("updated")
+        await expect(page.locator("#totals")).to_contain_text(f"{len(scene.pending())} pods wait")
+        scene.create(a_pod("visitor", cpu="50", schedulerName="second"))
+        try:
+            await expect(page.locator("#causes")).to_contain_text("visitor")
+            await page.fill("#find", "pod/visitor")
+            await page.keyboard.press("Enter")
+            await expect(page.locator(".repairs")).to_contain_text("lower the CPU request from 50")
+        finally:
+            scene.delete_pod("visitor")
+        await expect(page.locator("#details .tag")).to_have_text("gone")
+    async with page_of("lister") as page:
+        await expect(page.locator("#source")).to_contain_text('User "lister" cannot get path')
+        await expect(page.locator("#totals")).to_contain_text(f"{len(scene.pending())} pods wait")
+
+
+@pytest.mark.parametrize("user", ["developer", "neighbour"])
+def test_berth_ui_tells_a_tenant_the_missing_permission(
+    installed: Installed, user: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert ui([f"--kubeconfig={installed.plane.kubeconfig_for(user)}", "--leader-namespace=berth"]) == 1
+    output = "".join(capsys.readouterr())
+    assert "permission to list all nodes and all pods is needed" in output
+    assert "secret" not in output
+
+
 def test_without_the_right_to_the_page_berth_ui_reads_the_lists(installed: Installed) -> None:
     with berth_ui(f"--kubeconfig={installed.plane.kubeconfig_for('lister')}", "--leader-namespace=berth") as url:
         state = read_json(f"{url}state")
     assert "cannot get path" in state["source"]
     assert (state["isLive"], state["waiting"]) == (True, 3)
+    assert 0 < state["ageS"] < state["renewedAtAgeS"]
 
 
 async def test_the_page_needs_the_rights_to_its_content(installed: Installed) -> None:

@@ -28,7 +28,7 @@ def address() -> Iterator[SplitResult]:
         ("localhost", "/state", 403, "the whole address"),
         ("localhost", "/guess/state", 403, "the whole address"),
         ("localhost", "{}../page_files.py", 404, "no page"),
-        ("localhost", "{}pod?key=default/gone", 502, "no pod"),
+        ("localhost", "{}pod?key=default/gone", 200, "null"),
     ],
 )
 def test_a_request_needs_loopback_and_the_token(

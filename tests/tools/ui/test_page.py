@@ -1,9 +1,10 @@
 """The page in Chromium. Each test also fails on a line in the console, or on a request elsewhere."""
 
+import asyncio
 import json
 import re
 from collections.abc import AsyncIterator
-from contextlib import redirect_stdout
+from contextlib import ExitStack, asynccontextmanager, redirect_stdout
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,8 @@ from testkit.drivers.recordings import taped_world
 from testkit.gpu_teams import CONFIG, job, played, queue, short_gang
 from testkit.live import manifests
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, team_pods
+from testkit.live.scene import Scene
+from testkit.servers.clusters import EmbeddedCluster
 from testkit.views import dump_of
 from testkit.worlds import SIX_NODES, a_workload
 
@@ -27,6 +30,10 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 EXAMPLE = SIX_NODES / "now.yaml", SIX_NODES / "indexer.yaml"
 CAUSE = "No node has 2 CPU free, although the nodes together do."
 UNHURRIED = "--time=100s"
+IS_UNCOVERED = """element => {
+    const { left, top, width, height } = element.getBoundingClientRect();
+    return element.contains(document.elementFromPoint(left + width / 2, top + height / 2));
+}"""
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -44,6 +51,20 @@ def a_file(folder: Path, *objects: AnyObject) -> Path:
     content = {"apiVersion": "v1", "kind": "List", "items": list(map(manifest_of, objects))}
     (folder / "cluster.json").write_text(json.dumps(content, ensure_ascii=False), encoding="utf-8")
     return folder / "cluster.json"
+
+
+async def skip_time(page, seconds):
+    await page.evaluate("ms => { const now = Date.now; Date.now = () => now() + ms; }", 1000 * seconds)
+
+
+@asynccontextmanager
+async def stalled(page, pattern):
+    """Hold the matching requests without an answer, as a frozen server does."""
+    held = asyncio.Queue()
+    await page.route(pattern, held.put, times=1)
+    request = await held.get()
+    yield
+    await request.continue_()
 
 
 async def test_each_remedy_is_drawn_so_that_the_pod_fits(browser: Browser, example: str) -> None:
@@ -186,13 +207,47 @@ async def test_the_schedulers_page_follows_the_cluster_until_it_ends(browser: Br
             await page.click("#found a")
             await expect(page.locator(".repairs")).to_contain_text("lower the CPU request from 2 to 1")
             await expect(page.locator("#details dl")).to_contain_text("waits for an event")
-            scene.api.delete("/api/v1/nodes/small")
+            scene.create(manifests.a_node("tiny", cpu="500m"))
+            await expect(page.locator("#details")).to_contain_text("The cluster has changed since the search")
+            await skip_time(page, 5)
+            await expect(page.locator(".verdicts")).to_contain_text("tiny")
+            await expect(page.locator(".repairs")).to_contain_text("from 2 to 1")
+            scene.create(manifests.a_node("medium", cpu="1500m"))
+            await skip_time(page, 5)
+            await expect(page.locator(".cause")).to_contain_text("1.5")
+            assert not re.search(r"from 2 to 1(?!\.5)", await page.inner_text("#details"))
+            await skip_time(page, 600)  # the pause between two searches
+            await expect(page.locator(".repairs")).to_contain_text("lower the CPU request from 2 to 1.5")
+            for name in ("small", "tiny", "medium"):
+                scene.api.delete(f"/api/v1/nodes/{name}")
             scene.create(manifests.a_node("large"))
             await expect(page.locator("#log span").first).to_have_text("→ large")
             await expect(page.locator(".cause")).to_contain_text("to large")
             await expect(page.locator(".name")).to_have_text(["large"])
+            scene.delete_pod("indexer")
+            await expect(page.locator("#details .tag")).to_have_text("gone")
+            await expect(page.get_by_role("alert")).to_be_hidden()
             scene.close()
             await expect(page.get_by_role("alert")).to_contain_text("the server does not answer")
+
+
+async def test_a_stalled_cluster_shows_in_the_age_and_the_banner_covers_no_button(browser, tmp_path):
+    with EmbeddedCluster(tmp_path) as cluster:
+        Scene(cluster, tmp_path).create(manifests.a_node("small", cpu="1"), manifests.a_pod("indexer", cpu="2"))
+        with ExitStack() as stack:
+            url = await asyncio.to_thread(stack.enter_context, berth_ui(f"--kubeconfig={cluster.kubeconfig}"))
+            async with opened(browser, url, viewport={"width": 400, "height": 500}) as page:
+                await page.click("#causes a")
+                await expect(page.locator(".repairs")).to_be_visible()
+                await expect(page.locator("#age .tag:not(.warm)")).to_have_text(re.compile(r"updated \d+s ago"))
+                async with stalled(page, "**/state?*"):
+                    await skip_time(page, 1800)
+                    await expect(page.locator("#age .warm")).to_have_text(re.compile(r"updated 30m(\d+s)? ago"))
+                    await expect(page.get_by_role("alert")).to_contain_text("no current data has come")
+                    await page.locator("#details .head").evaluate("head => head.scrollIntoView()")
+                    await expect(page.get_by_role("alert")).to_be_in_viewport(ratio=0.9)
+                    assert await page.get_by_role("button", name="Close").evaluate(IS_UNCOVERED)
+                await expect(page.get_by_role("alert")).to_be_hidden()
 
 
 async def test_the_queues_of_teams_are_drawn(browser: Browser, tmp_path: Path) -> None:
@@ -247,13 +302,13 @@ async def test_each_click_on_a_job_brings_its_answer_onto_the_screen(browser, tm
             await expect(page.locator("#details .cause")).to_be_in_viewport(ratio=1)
 
 
-async def test_jobs_sort_by_queue_and_position_and_one_above_the_limit_says_so(browser, tmp_path):
+async def test_jobs_sort_by_turn_and_position_and_one_above_the_limit_says_so(browser, tmp_path):
     jobs = job("a", "runs", 4), job("b", "other", 5), job("a", "huge", 5), job("a", "older", 2), job("a", "newer", 2)
     world = played(a_gpu_node("n", 4), queue("a", capability=4), queue("b"), *jobs)
     (tmp_path / "d.jsonl.zst").write_bytes(dump_of(world))
     async with opened(browser, saved_page(tmp_path, "explain", "-A", tmp_path / "d.jsonl.zst")) as page:
-        await expect(page.locator("#job-table td .queue")).to_have_text(["a", "a", "a", "b", "a"])
-        await expect(page.locator("#job-table td .position")).to_have_text(["1", "2", "-", "1", "-"])
+        await expect(page.locator("#job-table td .queue")).to_have_text(["b", "a", "a", "a", "a"])
+        await expect(page.locator("#job-table td .position")).to_have_text(["1", "1", "2", "-", "-"])
         await expect(page.locator("#job-table tr", has_text="job/huge")).to_contain_text("larger than its queue's")
 
 
@@ -356,6 +411,74 @@ async def test_a_queue_says_what_its_percentages_mean(browser, busy):
         await expect(page.locator("#teams .share")).to_contain_text(
             ["It borrows 6.3 % of the cluster, and has borrowed 3.3 % on average", "has borrowed 0.1 % of the cluster"]
         )
+
+
+async def test_the_search_finds_the_names_on_the_page_and_enter_needs_no_pause(browser, busy):
+    async with opened(browser, busy) as page:
+        links = page.locator("#job-table .job a, #board .name a, #teams li > div:first-child a")
+        shown = await links.evaluate_all("links => links.map(link => [link.textContent, link.hash])")
+        for name, address in (*shown[:2], *shown[12:14], shown[-1]):
+            await page.fill("#find", name)
+            await page.keyboard.press("Enter")
+            await expect(page).to_have_url(busy + address)
+
+
+async def test_enter_opens_the_typed_name_and_not_the_matches_of_its_beginning(browser, tmp_path):
+    pods = (a_pod(name, on="n") for name in ("frag-4", "frag-47"))
+    workloads = a_workload("Deployment", "giant", cpu="99"), a_workload("Job", "later", suspend=True)
+    with berth_ui(a_file(tmp_path, a_node("n"), *pods, *workloads), "--time=0") as url:
+        async with opened(browser, url) as page:
+            await expect(page.locator("#causes a")).to_have_text("giant")
+            await page.fill("#find", "frag-4")
+            await expect(page.locator("#found a")).to_have_text(["frag-4", "frag-47"])
+            await page.keyboard.type("7\n")
+            await expect(page.locator("#details h2")).to_have_text("frag-47")
+            shown = {"pod/frag-4": "^frag-4$", "deployment/giant": "^giant", "job/later": "later", "node/n": "^n$"}
+            for name, title in {**shown, "podgroup/giant": "^giant"}.items():
+                await page.fill("#find", name)
+                await page.keyboard.press("Enter")
+                await expect(page.locator("#details h2")).to_have_text(re.compile(title))
+            await page.fill("#find", "default/n")
+            await expect(page.locator("#found")).to_have_text("Nothing has this name.")
+
+
+async def test_the_table_of_jobs_begins_with_the_next_job(browser, busy):
+    async with opened(browser, busy) as page:
+        first = page.locator("#job-table tr:has(td)").first
+        await expect(first.locator(".tag")).to_have_text("next")
+        await expect(page.locator("#job-table .tag")).to_have_count(1)
+        await expect(page.locator("#teams")).to_contain_text(
+            f"1st queue in line: {await first.locator('.job').inner_text()}"
+        )
+        assert re.findall(r"(\w+) queue in line", await page.inner_text("#job-table")) == ["2nd", "3rd", "4th"]
+
+
+async def test_an_evicted_pod_has_an_explanation_that_leads_to_its_replacement(browser, busy):
+    async with opened(browser, busy) as page:
+        await page.locator("#log li", has_text="evicted").first.get_by_role("link").first.click()
+        await expect(page.locator("#details .cause")).to_have_text(re.compile("^It was evicted from gpu-.* reclaimed "))
+        await page.locator("#details p", has_text="Its replacement").get_by_role("link").click()
+        await expect(page.locator("#details .head .tag")).to_have_text(re.compile("waiting|bound"))
+        await page.locator("#log li").last.get_by_role("link").first.click()
+        await expect(page.locator("#details .cause")).to_be_visible()
+
+
+@pytest.mark.parametrize(("output", "table"), [("report", ".scrolls"), ("html", "#tables > div.wide .scrolls")])
+async def test_the_names_of_teams_stay_in_view_and_push_no_column_away(browser, tmp_path, output, table):
+    team = "a-team-with-a-name-of-forty-five-characters-x"
+    (tmp_path / "jobs.csv").write_text(f"name,team,arrival,run time,gpu\none,{team},0m,1h,8\ntwo,b,0m,1h,8\n")
+    sources = str(a_file(tmp_path, a_gpu_node("n", 8))), str(tmp_path / "jobs.csv")
+    with (tmp_path / "page.html").open("w") as file, redirect_stdout(file):
+        assert simulate([*sources, "--config=default", f"--config={SIX_NODES}/pack.yaml", "-o", output]) == 0
+    async with opened(browser, (tmp_path / "page.html").as_uri(), viewport={"width": 1280, "height": 800}) as page:
+        box = page.locator(table).first
+        name = box.get_by_text(team).first
+        assert (await name.bounding_box())["width"] < 150
+        assert await box.evaluate("box => box.scrollWidth <= box.clientWidth")
+        await page.set_viewport_size({"width": 400, "height": 800})
+        await box.scroll_into_view_if_needed()
+        assert await box.evaluate("box => (box.scrollLeft = box.scrollWidth, box.scrollLeft)") > 0
+        assert await name.evaluate(IS_UNCOVERED)
 
 
 async def test_the_jobs_stay_a_table_next_to_the_details_at_every_width(browser, busy):

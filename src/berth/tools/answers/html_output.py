@@ -10,6 +10,7 @@ from berth.api.meta import PodKey
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import LAST_DECISIONS, PastDecision
 from berth.tools.answers.cluster_copy_answers import CopyAnswers
+from berth.tools.answers.page_answers import answer_in_copy
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.remedies.search import SearchOptions
 from berth.tools.reports.simulated_times import in_users_time
@@ -60,7 +61,7 @@ def _simulated(answers: CopyAnswers, run: RunResult, device: str) -> SavedRun:
     pods = {pod.key: pod for each in state.causes if (pod := world.pod(each.pods[0]))}
     examples = (each.example for each in answers.about_many(list(pods.values())).causes)
     searched = {each.pod: pod_answer(each, pod_use(world.cluster, pods[PodKey(each.pod)])) for each in examples}
-    answered = in_users_time({**saved.answers, **searched}, dict[str, PodAnswer], world.source)
+    answered = in_users_time({**saved.answers, **searched}, dict[str, PodAnswer | None], world.source)
     causes = in_users_time(list(state.causes), list[WaitingCause], world.source)
     saved = replace(saved, state=replace(saved.state, causes=causes), answers=answered)
     devices = device_history(run, device)
@@ -76,6 +77,12 @@ def _saved(answers: CopyAnswers, state: PageState, examples: Iterable[Explanatio
     keys += (each.pod for each in reversed(state.decisions))
     keys += (each.info.key for each in world.cluster.placed_pods())
     most = len(known) + min(_MOST_PODS, _MOST_VERDICTS // max(1, len(state.rows)))
-    pods = islice(filter(None, map(world.pod, dict.fromkeys([*known, *keys]))), most)
-    found = ((pod, known.get(pod.key) or answers.explained(pod)) for pod in pods)
-    return SavedRun(state, {pod.key: pod_answer(each, pod_use(world.cluster, pod)) for pod, each in found})
+    present = islice(filter(world.pod, dict.fromkeys([*known, *keys])), most)
+    gone = (each.pod for each in state.decisions if not world.pod(each.pod))  # cheap, so they are outside the limit
+
+    def answer(key: str) -> PodAnswer | None:
+        return answer_in_copy(world, key, lambda pod: known.get(key) or answers.explained(pod))
+
+    found = {key: answer(key) for key in (*present, *gone)}
+    replacements = [each.replacement for each in found.values() if each and each.replacement]
+    return SavedRun(state, found | {key: answer(key) for key in replacements if not world.pod(key)})

@@ -44,7 +44,7 @@ _ORDER: Final = (
     "hours guaranteed",
 )
 _STYLE: Final = """
-:root { --text: #1a2433; --quiet: #586579; --rule: #aab3c2; --line: #dce1e9; color: var(--text); }
+:root { --page: #fff; --text: #1a2433; --quiet: #586579; --rule: #aab3c2; --line: #dce1e9; color: var(--text); }
 body { max-width: 76rem; margin: 1.2rem auto; padding: 0 1rem; font: 15px/1.45 system-ui, sans-serif; }
 h1 { margin: 0.8rem 0 0.4rem; font-size: 1.3rem; overflow-wrap: anywhere; }
 h2 { margin: 1.4rem 0 0.3rem; font-size: 1.1rem; }
@@ -55,9 +55,10 @@ svg { max-width: 100%; height: auto; break-inside: avoid; }
 .scrolls { overflow-x: auto; }
 table { width: 100%; border-collapse: collapse; font-size: 0.82rem; font-variant-numeric: tabular-nums; }
 th, td { padding: 0.1rem 0.3rem; text-align: right; }
-td { white-space: nowrap; }
 th[colspan] { text-align: center; }
 .name { text-align: left; }
+.name:first-child { position: sticky; left: 0; background: var(--page); overflow-wrap: anywhere; }
+.name:first-child span { display: block; width: max-content; max-width: min(8rem, 30vw); white-space: normal; }
 .first { border-left: 1px solid var(--rule); }
 tr { border-bottom: 1px solid var(--line); }
 .waits { display: grid; grid-template-columns: fit-content(25%) fit-content(40%) 1fr; gap: 0.7rem; font-size: 0.88rem; }
@@ -65,12 +66,13 @@ tr { border-bottom: 1px solid var(--line); }
 .waits dt { font-weight: bold; overflow-wrap: anywhere; }
 .waits svg { display: block; width: 100%; height: 0.8rem; }
 @media (max-width: 700px) {
+  td { white-space: nowrap; }
   .waits, .waits dd { display: block; }
   .waits dt { margin-top: 0.7rem; }
 }
 @media screen and (prefers-color-scheme: dark) {
-  :root { --text: #e3e9f2; --quiet: #9caabe; --rule: #586579; --line: #2e394a; }
-  :root { color-scheme: dark; background: #0e131b; }
+  :root { --page: #0e131b; --text: #e3e9f2; --quiet: #9caabe; --rule: #586579; --line: #2e394a; }
+  :root { color-scheme: dark; background: var(--page); }
   text { fill: var(--text); }
   .background { fill: none; }
   .level { fill: #28303d; }
@@ -173,7 +175,7 @@ def _table(titles: Sequence[str], rows: dict[str, list[list[str]]], changes: dic
     spanning = (f'<th class="first" colspan="{len(letters)}">{_text(title)}</th>' for title in titles)
     yield f'<div class="scrolls"><table><tr>{_names("th", leading)}{"".join(spanning)}</tr>'
     if len(letters) > 1:
-        yield f'<tr><th colspan="{len(leading)}"></th>{_side_by_side("th", letters) * len(titles)}</tr>'
+        yield f"<tr>{_names('th', [''] * len(leading))}{_side_by_side('th', letters) * len(titles)}</tr>"
     for name, of_runs in rows.items():
         cells = "".join(_side_by_side("td", values) for values in zip(*of_runs, strict=True))
         yield f"<tr>{_names('td', [name, *changes.get(name, ())])}{cells}</tr>"
@@ -181,7 +183,7 @@ def _table(titles: Sequence[str], rows: dict[str, list[list[str]]], changes: dic
 
 
 def _names(tag: str, texts: Iterable[str]) -> str:
-    return "".join(f'<{tag} class="name">{_text(each)}</{tag}>' for each in texts)
+    return "".join(f'<{tag} class="name"><span>{_text(each)}</span></{tag}>' for each in texts)
 
 
 def _side_by_side(tag: str, values: Sequence[str]) -> str:

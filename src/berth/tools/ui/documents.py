@@ -71,6 +71,8 @@ class PageState(_Document, frozen=True, kw_only=True):
 
     Attributes:
         cluster: the name of the kubeconfig context, if the source is a live cluster.
+        age_s: for a live source, the age of the data when the server sent it. The browser's clock may be wrong.
+        renewed_at_age_s: the age at which a healthy server has newer data.
         frame: a version number that increases with each refresh.
         is_whole: if false, *rows* has only the nodes that changed after the frame in the request.
         is_map: the cluster is large, so the nodes are drawn as a compact map.
@@ -88,6 +90,8 @@ class PageState(_Document, frozen=True, kw_only=True):
     source: str
     cluster: str = ""
     now_s: float
+    age_s: float = 0.0
+    renewed_at_age_s: float = 0.0
     frame: int = 0
     is_live: bool = False
     is_whole: bool = True
@@ -111,13 +115,16 @@ class PageState(_Document, frozen=True, kw_only=True):
 class PodAnswer(_Document, frozen=True):
     """The details that the web page shows for one pod: the response to ``pod?key=`` and ``repairs?key=``.
 
-    *use* has the pod's workload and requests. *facts* are `(label, text)` lines of evidence, as `kubectl why` prints
-    them.
+    *use* has the pod's workload and requests, unless the pod is gone. *facts* are `(label, text)` lines of evidence, as
+    `kubectl why` prints them. *replacement* is the newest pod that has taken the place of an evicted one.
+
+    For a pod that is gone without a known eviction, the response is null.
     """
 
     explanation: Explanation
-    use: PodUse
+    use: PodUse | None
     facts: list[tuple[str, str]]
+    replacement: str = ""
 
 
 class DeviceHistory(_Document, frozen=True):
@@ -157,7 +164,7 @@ class SavedRun(_Document, frozen=True):
     """
 
     state: PageState
-    answers: Mapping[str, PodAnswer]
+    answers: Mapping[str, PodAnswer | None]
     name: str = ""
     before: Sequence[NodeUse] = ()
     timeline: Sequence[Moment] = ()
@@ -183,7 +190,7 @@ def workload_key(pod: Pod) -> str:
     return f"{pod.metadata.namespace}/{workload_of(pod)}"
 
 
-def pod_answer(found: Explanation, use: PodUse) -> PodAnswer:
+def pod_answer(found: Explanation, use: PodUse | None) -> PodAnswer:
     if found.state == "fits" and TRIED_ALONE not in found.limits:
         found = replace(found, limits=(*found.limits, TRIED_ALONE))
     return PodAnswer(found, use, list(labelled_facts(found, wide=True)))

@@ -18,7 +18,8 @@ from berth.tools.ui.documents import SavedPage
 # Each module follows those that it imports. A saved page joins them, so their top-level names must differ.
 _MODULES: Final = (
     *("dom.js", "words.js", "sources.js", "repairs.js", "teams.js", "jobs.js", "nodes.js"),
-    *("details.js", "gpus.js", "queues.js", "lists.js", "simulation.js", "main.js"),
+    *("details.js", "gpus.js", "queues.js", "lists.js", "simulation.js"),
+    *("age.js", "search.js", "questions.js", "main.js"),
 )
 _IMPORT: Final = re.compile(r"^import .*\n", re.MULTILINE)
 _LINKS: Final = re.compile(r"<link .*</script>", re.DOTALL)

@@ -1,6 +1,6 @@
 """Groups pending pods by cause for the web page, with a limit on the dry runs per refresh."""
 
-from collections.abc import Generator, Hashable, Iterable
+from collections.abc import Generator, Hashable, Iterable, Sequence
 from itertools import islice
 from typing import Final, Literal, NamedTuple
 
@@ -11,7 +11,7 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.batch.brief_causes import BriefCauses
 from berth.tools.explain.batch.jobs import Jobs
 from berth.tools.explain.cause_sentences import first_sentence
-from berth.tools.explain.document import Explanation, Overview
+from berth.tools.explain.document import Because, Explanation, Overview
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import its_group, natural, resource_text, sentence
 from berth.tools.explain.kinds import CauseKind
@@ -29,6 +29,7 @@ _FRESH_S: Final = 10.0  # the age at which an explanation is renewed, one in eac
 class _Reason(NamedTuple):
     kind: CauseKind | Literal["queued", "not asked", "group", "unschedulable"]  # the last four without a dry run
     text: str
+    claim: str = ""  # the claim that *text* names
 
 
 FITS: Final = "fits"  # the kind of cause of a pod that only awaits its scheduling
@@ -104,7 +105,11 @@ def _without_dry_run(dry_runs: DryRunScheduler, pod: Pod, causes: BriefCauses) -
 
 def _reported_reason(pod: Pod, causes: BriefCauses) -> _Reason | None:
     obstacle = causes.stated.obstacle(pod)
-    return _Reason(obstacle.because.kind, sentence(obstacle.clause)) if obstacle else None
+    return _reason_of(obstacle.because, sentence(obstacle.clause)) if obstacle else None
+
+
+def _reason_of(because: Because, text: str) -> _Reason:
+    return _Reason(because.kind, text, because.subject if because.kind == "claim" else "")
 
 
 def _last_attempt(pod: Pod) -> _Reason:
@@ -122,7 +127,7 @@ def _reason_in(found: Explanation, contested: str = "") -> _Reason:
     if found.state == "fits" and contested:
         resource = resource_text(contested)
         return _Reason(FITS, f"It is not scheduled yet, and competes for {resource}: not all jobs fit together.")
-    return _FITS if found.state == "fits" else _Reason(found.because.kind, first_sentence(found))
+    return _FITS if found.state == "fits" else _reason_of(found.because, first_sentence(found))
 
 
 def _workloads(pods: Iterable[Pod]) -> list[WaitingWorkload]:
@@ -135,16 +140,23 @@ def _workloads(pods: Iterable[Pod]) -> list[WaitingWorkload]:
 
 
 def _grouped(found: Iterable[tuple[_Reason, Pod]]) -> list[WaitingCause]:
-    by_reason: dict[_Reason, list[Pod]] = {}
+    """Group the pods by their reasons. Reasons that differ only in the name of a claim make one cause."""
+    groups: dict[tuple[str, str], list[tuple[_Reason, Pod]]] = {}
     for reason, pod in found:
-        by_reason.setdefault(reason, []).append(pod)
-    return [
-        WaitingCause(
-            *reason,
-            len(pods),
-            sorted((each.key for each in pods), key=natural)[:_MAX_NAMES],
-            min(each.metadata.creation_timestamp or "" for each in pods),
-            _workloads(pods),
-        )
-        for reason, pods in sorted(by_reason.items(), key=lambda each: (-len(each[1]), each[0]))
-    ]
+        groups.setdefault((reason.kind, reason.text.replace(f'"{reason.claim}"', "")), []).append((reason, pod))
+    return sorted(map(_cause, groups.values()), key=lambda each: (-each.count, each.kind, each.text))
+
+
+def _cause(group: Sequence[tuple[_Reason, Pod]]) -> WaitingCause:
+    pods = [pod for _, pod in group]
+    kind, text, claim = min((reason for reason, _ in group), key=lambda each: natural(each.claim))
+    if any(reason.claim != claim for reason, _ in group):
+        text = text.replace(f' "{claim}"', f', such as "{claim}",', 1)
+    return WaitingCause(
+        kind,
+        text,
+        len(pods),
+        sorted((each.key for each in pods), key=natural)[:_MAX_NAMES],
+        min(each.metadata.creation_timestamp or "" for each in pods),
+        _workloads(pods),
+    )

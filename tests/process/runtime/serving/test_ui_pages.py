@@ -47,6 +47,15 @@ async def test_a_viewer_gets_the_changes_since_its_frame() -> None:
 
 
 @in_virtual_time
+async def test_a_frame_is_as_old_as_the_failure_of_the_watches_and_ages_while_it_is_shared() -> None:
+    frames = frames_of(ended(a_node()).scheduler)
+    first = json.loads(await TimeBudget(lambda: False, loop_clock()).run(frames.since("", behind_s=30.5)))
+    shared = await look(frames, after_s=0.6)
+    assert (first["ageS"], shared["ageS"], shared["frame"]) == (30, 31, first["frame"])
+    assert (await look(frames))["ageS"] == 0
+
+
+@in_virtual_time
 async def test_an_abandoned_look_loses_no_node_and_pods_come_with_the_bars() -> None:
     world = ended(*(a_node(f"n{number}") for number in range(201)), a_pod(on="n0"))
     next((frames := frames_of(world.scheduler)).since(""))

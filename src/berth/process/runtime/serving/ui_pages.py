@@ -56,14 +56,24 @@ class Frames:
         self._waiting = WaitingList()
         self._state: PageState | None = None
         self._due_s = 0.0
+        self._current_at_s = 0.0  # the last time at which the frame's data was known to be current
         self._frames = deque([0], maxlen=_KNOWN_FRAMES)
         self._bodies = dict[int, bytes]()
 
-    def since(self, frame: str, gpus: GpuCount | None = None) -> Generator[None, None, bytes]:
-        """Return an encoded `PageState` with the changes since *frame*. Run only one of these generators at a time."""
+    def since(self, frame: str, gpus: GpuCount | None = None, behind_s: float = 0.0) -> Generator[None, None, bytes]:
+        """Return an encoded `PageState` with the changes since *frame*. Run only one of these generators at a time.
+
+        *behind_s* is the time for which the cache has not followed the API server.
+        """
         if self._state is None or self._clock.monotonic() >= self._due_s:
+            current_at_s = self._clock.monotonic() - behind_s
             self._state = yield from self._paced(self._look(gpus))
+            self._current_at_s = current_at_s
             self._frames.append(self._state.frame)
+            self._bodies.clear()
+        age_s = int(self._clock.monotonic() - self._current_at_s)  # in whole seconds, so that viewers share the bodies
+        if age_s != self._state.age_s:
+            self._state = replace(self._state, age_s=age_s)
             self._bodies.clear()
         known = next((each for each in self._frames if str(each) == frame), 0)
         if known not in self._bodies:
@@ -85,8 +95,9 @@ class Frames:
                 cost_s += now() - began_s
             yield
         pause_s = cost_s / _SHARE if self._state else 0  # the first look also fills caches
-        self._due_s = now() + min(max(_SHORTEST_FRAME_S, pause_s), _LONGEST_FRAME_S)
-        return state
+        pause_s = min(max(_SHORTEST_FRAME_S, pause_s), _LONGEST_FRAME_S)
+        self._due_s = now() + pause_s
+        return replace(state, renewed_at_age_s=pause_s)
 
     def _look(self, gpus: GpuCount | None) -> Generator[None, None, PageState]:
         frame = max(self._clock.wall_ns() // 1_000_000, self._frames[-1] + 1)
@@ -123,6 +134,7 @@ class UiPages:
         self, process: Process, decisions: RecentDecisions, minor: str, budget: TimeBudget, explainer: Explainer
     ) -> None:
         self._cluster = process.scheduler.dry_runs().cluster
+        self._informers = process.informers
         self._pods = process.informers.pods
         self._budget = budget
         self._gpus = process.gpus
@@ -138,7 +150,8 @@ class UiPages:
             case "state":
                 await self._gpus.update()
                 async with self._turn:
-                    steps = self._frames.since(query.get("since", ""), self._gpus.latest)
+                    behind_s = max(self._informers.failing_for_s().values())
+                    steps = self._frames.since(query.get("since", ""), self._gpus.latest, behind_s)
                     return _as_json(msgspec.Raw(await self._budget.run(steps)))
             case "pod" | "repairs":
                 return await self._budget.run(self._pod(query.get("key", ""), path == "repairs"))
@@ -154,7 +167,7 @@ class UiPages:
         find_pod = partial(self._pods.store.get, key.partition("/")[::2])
         found = yield from self._explainer(find_pod, with_remedies)
         if found is None or (pod := find_pod()) is None:
-            return status_response(404, f'no pending or running pod "{key}"')
+            return _as_json(None)
         return _as_json(pod_answer(found, pod_use(self._cluster, pod)))
 
     def _node(self, name: str) -> Generator[None, None, Response]:

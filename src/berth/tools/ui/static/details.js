@@ -1,24 +1,26 @@
 // The panel about the chosen pod or node.
 import { byId, fill, grid, make } from "./dom.js";
+import { podlessWorkloads } from "./jobs.js";
 import { roomsOf } from "./nodes.js";
-import { amountText, brief, byName, clockText, counted, nodeLink, podLink, requestsText, resourceText, short, someLinks } from "./words.js";
+import { amountText, brief, byName, counted, nodeLink, podLink, requestsText, resourceText, short, someLinks } from "./words.js";
 
 const MOST_SCORED = 3;
 
 export function drawDetails(view) {
-  const { pod, node } = view.chosen;
-  const state = view.answer?.explanation.state;
-  byId("details").hidden = !pod && !node;
-  if (!pod && !node) return;
+  const { pod, node, workload } = view.chosen;
+  const name = pod || node || workload;
+  const state = view.isGone ? "gone" : view.answer?.explanation.state;
+  byId("details").hidden = !name;
+  if (!name) return;
   const head = make(
     "div.head",
     {},
-    make("h2", { title: pod || node }, brief(pod ? short(pod) : node)),
+    make("h2", { title: name }, brief(short(name))),
     state && make(state === "waiting" ? "span.tag.warm" : "span.tag", {}, state),
-    view.state.isLive && make("button", { name: "again", title: `Asked at ${clockText(view.askedS)}` }, "Refresh"),
+    view.state.isLive && make("button", { name: "again" }, "Refresh"),
     make("button", { name: "close" }, "Close"),
   );
-  fill(byId("details"), head, pod ? aboutPod(view) : aboutNode(view));
+  fill(byId("details"), head, pod ? aboutPod(view) : node ? aboutNode(view) : aboutWorkload(view));
 }
 
 /** The saved page of one pod has no cluster to draw. The paragraphs of its text are the cause, remedies and evidence. */
@@ -53,14 +55,35 @@ function aboutNode({ nodes, chosen, podsByNode, progress }) {
   ];
 }
 
+/** A workload without pods, which the search has found. */
+function aboutWorkload({ state, chosen }) {
+  const found = podlessWorkloads(state).find((each) => each.key === chosen.workload);
+  return found ? [make("p.cause", {}, brief(found.cause)), make("p", {}, found.remedy)] : make("p", {}, "This workload has pods now, or has been deleted.");
+}
+
+function aboutGonePod({ state, chosen }) {
+  const eviction = state.decisions.findLast((each) => each.pod === chosen.pod);
+  if (eviction?.what === "preempted") return make("p.cause", {}, "It was evicted from ", nodeLink(eviction.node), " to make room for another pod.");
+  return make("p.cause", {}, "The cluster has no such pod: it has finished, or has been deleted.");
+}
+
+function searchNote({ failure, hasNewCause, hasNewNodes, answer }) {
+  if (hasNewCause) return "The cause has changed, so Berth will search for remedies again.";
+  if (failure) return `The search for remedies has failed: ${failure}.`;
+  return answer && hasNewNodes && "The cluster has changed since the search for remedies. Click Refresh to search again.";
+}
+
 function aboutPod(view) {
+  if (view.isGone) return aboutGonePod(view);
   const progress = [make("p.quiet", { role: "status" }, view.progress), sameCause(view)];
   if (!view.answer) return progress;
-  const { explanation: found, use, facts } = view.answer;
+  const { explanation: found, use, facts, replacement } = view.answer;
   return [
-    make("p.quiet", {}, requestsText(use.requests)),
+    use && make("p.quiet", {}, requestsText(use.requests)),
     make("p.cause", {}, brief(found.cause)),
     !(found.repairs && (found.finding?.isTried ?? true)) && make("p", {}, brief(found.remedy)),
+    replacement && make("p", {}, "Its replacement is ", podLink(replacement), "."),
+    make("p.warm", {}, view.search && searchNote(view.search)),
     found.repairs && [make("h3", {}, "What would help"), make("ol.repairs", {}, found.repairs.map((each, index) => repairItem(each, index, view)))],
     found.usualFix && found.usualFix.text !== found.finding?.advice && make("p", {}, `Another option, not simulated: ${brief(found.usualFix.text)}.`),
     make("p.quiet", {}, found.searched),

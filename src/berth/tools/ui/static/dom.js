@@ -3,6 +3,7 @@
 const SVG_TAGS = new Set(["svg", "path"]);
 
 export const byId = (id) => document.getElementById(id);
+export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Make an element such as "p.quiet". Children that are false, null or undefined are left out. */
 export function make(name, { style = {}, ...attributes } = {}, ...children) {

@@ -1,7 +1,7 @@
 // The table of jobs. A queue's link narrows it to that queue, and a heading sorts it.
 import { address, byId, fill, grid, make } from "./dom.js";
 import { teamOfJob, teamSwatch } from "./teams.js";
-import { byName, counted, durationText, isIn } from "./words.js";
+import { byName, counted, durationText, isIn, keyOfMissing, nameOf, namespaceOf, ordinal } from "./words.js";
 
 const MOST_JOBS = 300; // more rows would make each update slow
 
@@ -19,6 +19,7 @@ function stateOf(job) {
 
 const isWaiting = (job) => job.waiting.length > 0 || job.suspended > 0;
 const positionOf = (job) => job.position ?? Number.MAX_SAFE_INTEGER;
+const turnOf = (job) => job.turn ?? Number.MAX_SAFE_INTEGER;
 const podCount = ({ running, waiting, suspended = 0, missing = 0 }) => running.length + Math.max(waiting.length, missing) + suspended;
 
 /** For each column: the *value* to sort by, the content of a *cell*, and for some whether a job makes it worth showing. */
@@ -35,7 +36,8 @@ const COLUMNS = {
 };
 
 export function drawJobs({ state, chosen, namespace, jobOrder }) {
-  const { jobs = [], notes = [], nowS } = state.jobs ?? {};
+  const { notes = [], nowS } = state.jobs ?? {};
+  const jobs = withTurns(state.jobs?.jobs ?? [], state.queues?.queues ?? []);
   const parents = new Map(state.queues?.queues?.map((queue) => [queue.name, queue.parent]));
   const isBelow = (queue) => Boolean(queue) && (queue === chosen.queue || isBelow(parents.get(queue)));
   const words = byId("job-search").value.toLowerCase().split(/\s+/);
@@ -53,9 +55,20 @@ export function drawJobs({ state, chosen, namespace, jobOrder }) {
   fill(byId("job-notes"), [...notes, shown.length > MOST_JOBS && `For ${shown.length - MOST_JOBS} more, filter the list.`].map((note) => note && make("li.quiet", {}, note)));
 }
 
+/** Give each waiting job the *turn* of its queue, and mark the job that *leads* the queue. */
+function withTurns(jobs, queues) {
+  const inLine = new Map(queues.filter((queue) => queue.turn).map((queue) => [queue.name, queue]));
+  return jobs.map((job) => {
+    const queue = isWaiting(job) && inLine.get(job.queue);
+    if (!queue) return job;
+    const leads = queue.nextJob === `${job.name} in ${job.namespace}` || job.waiting.some((pod) => queue.next === `${job.namespace}/${pod}`);
+    return { ...job, turn: queue.turn, leads };
+  });
+}
+
 /** Waiting jobs come first, so that one queue's running jobs cannot hide those that wait in the next queue. */
 function inQueueOrder(a, b) {
-  return isWaiting(b) - isWaiting(a) || byName(teamOfJob(a), teamOfJob(b)) || positionOf(a) - positionOf(b);
+  return isWaiting(b) - isWaiting(a) || turnOf(a) - turnOf(b) || byName(teamOfJob(a), teamOfJob(b)) || positionOf(a) - positionOf(b);
 }
 
 function comparing({ column, sign }) {
@@ -68,9 +81,29 @@ function heading(title, { column, sign }) {
   return make(`button.${title.toLowerCase()}`, { name: "sortJobs", value: title, title: `Sort by ${title}` }, title, arrow);
 }
 
-function jobLink({ namespace, name, running, waiting }) {
+/** The key of the pod whose details stand for a job. A suspended job has none. */
+export function podOfJob({ namespace, running, waiting }) {
   const pod = waiting[0] ?? running[0];
-  return pod ? make("a", { href: address("pod", `${namespace}/${pod}`) }, name) : name;
+  return pod && `${namespace}/${pod}`;
+}
+
+function jobLink(job) {
+  return podOfJob(job) ? make("a", { href: address("pod", podOfJob(job)) }, job.name) : job.name;
+}
+
+/** The workloads that cannot create their pods, and the suspended jobs. A *key* is such as "team/job/train". */
+export function podlessWorkloads({ missing, jobs }) {
+  const blocked = missing.map((each) => {
+    const key = keyOfMissing(each);
+    return { ...each, key: `${namespaceOf(key)}/${each.workload.split(" ")[0].toLowerCase()}/${nameOf(key)}` };
+  });
+  const suspended = (jobs?.jobs ?? []).filter((job) => !podOfJob(job));
+  return [...blocked, ...suspended.map((job) => ({ key: `${job.namespace}/${job.name}`, cause: `It ${stateOf(job)}.` }))];
+}
+
+function turnMark({ queue, turn }) {
+  const title = `The first job of ${queue}, which is the ${ordinal(turn)} queue in line`;
+  return [turn === 1 ? make("span.tag", { title }, "next") : make("span.quiet", { title }, `${ordinal(turn)} queue in line ·`), " "];
 }
 
 function queueLink({ queue }) {
@@ -80,5 +113,5 @@ function queueLink({ queue }) {
 function stateCell(job) {
   const { running, cause, missing, reclaimable = [] } = job;
   const part = reclaimable.length < running.length ? counted(reclaimable.length, "pod") : "it";
-  return [cause || missing ? make("span.warm", {}, stateOf(job)) : stateOf(job), reclaimable.length > 0 && make("span.quiet", {}, `; reclaim could evict ${part}`)];
+  return [job.leads && turnMark(job), cause || missing ? make("span.warm", {}, stateOf(job)) : stateOf(job), reclaimable.length > 0 && make("span.quiet", {}, `; reclaim could evict ${part}`)];
 }

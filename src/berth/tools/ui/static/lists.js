@@ -3,7 +3,7 @@ import { address, byId, fill, make } from "./dom.js";
 import { drawGpus } from "./gpus.js";
 import { drawJobs } from "./jobs.js";
 import { drawQueues } from "./queues.js";
-import { brief, byName, clockText, counted, durationText, isIn, nameOf, namespaceOf, nodeLink, podLink, showsWaits } from "./words.js";
+import { brief, byName, clockText, counted, durationText, isIn, keyOfMissing, nameOf, namespaceOf, nodeLink, podLink, showsWaits } from "./words.js";
 
 const OUTCOMES = { bound: "→ ", unschedulable: "no node", preempted: "evicted ", nominated: "preempts on " };
 const KIND_NAMES = { pieces: "fragmented", "held-room": "reservation", "kept-room": "reservation", turn: "not its turn", "group-room": "gang does not fit" };
@@ -43,7 +43,7 @@ export function drawLists(view) {
   fill(byId("notes"), state.notes.map((note) => make("p", {}, note)));
   const unlisted = state.causes.reduce((left, cause) => left - cause.count, state.waiting);
   const causes = state.causes.filter((cause) => workloadsOf(cause, namespace).length);
-  const missing = state.missing.map(withKey).filter((each) => isIn(namespace, each.key));
+  const missing = state.missing.map((each) => ({ ...each, key: keyOfMissing(each) })).filter((each) => isIn(namespace, each.key));
   fill(
     byId("causes"),
     causes.map((cause) => causeItem(cause, view)),
@@ -62,7 +62,7 @@ export function drawNamespaces({ state, nodes, namespace }) {
   const select = byId("namespace");
   if (select === document.activeElement) return;
   const pods = [...nodes.flatMap((node) => node.pods), ...state.causes.flatMap((cause) => workloadsOf(cause, "")), ...state.decisions];
-  const keys = [...pods.map((each) => each.pod), ...state.missing.map((each) => withKey(each).key)];
+  const keys = [...pods.map((each) => each.pod), ...state.missing.map(keyOfMissing)];
   const names = [...new Set([namespace, ...keys.map(namespaceOf)])].filter(Boolean).sort(byName);
   fill(select, make("option", { value: "" }, "All namespaces"), names.map((name) => make("option", { value: name }, name)));
   select.value = namespace;
@@ -74,8 +74,6 @@ function workloadsOf({ workloads, pods }, namespace) {
   const all = workloads.length ? workloads : pods.map((pod) => ({ name: pod, count: 1, pod }));
   return all.filter((each) => isIn(namespace, each.pod));
 }
-
-const withKey = (missing) => ({ ...missing, key: missing.workload.split(" ").at(-1) });
 
 /** A workload without pods has no details to link to. One that is a whole *job*, and not a part, gets that job's name. */
 function workloadLine({ name, count, pod }, job) {

@@ -1,20 +1,23 @@
-// The state of the page, and all that changes it. The address names the chosen pod, node or queue.
-import { drawDetails, drawOnlyAnswer } from "./details.js";
-import { byId, fill, make, moveByArrow } from "./dom.js";
+// The state of the page, and the events that change it. The address names the chosen pod, node, workload or queue.
+import { drawAge } from "./age.js";
+import { drawOnlyAnswer } from "./details.js";
+import { byId, moveByArrow, pause } from "./dom.js";
 import { drawLists, drawNamespaces } from "./lists.js";
 import { drawNodes } from "./nodes.js";
-import { nodesOfRepair } from "./repairs.js";
+import { choose, draw, followChoice, toggleRepair } from "./questions.js";
+import { endSearch, openBestMatch, showMatches } from "./search.js";
 import { drawSimulation } from "./simulation.js";
-import { MOST_MATCHES, answerAbout, ask, podsLike, podsOn, saved } from "./sources.js";
+import { ask, saved } from "./sources.js";
 import { colourTeams, jobNamesOfPods } from "./teams.js";
-import { clockText, nodeLink, podLink } from "./words.js";
+import { podLink } from "./words.js";
 
 const POLL_MS = 1000;
-const TYPING_MS = 200;
 
 const view = {
   run: null, // of a saved page
   state: null,
+  currentAtMs: Date.now(), // when the state was last known to be current, by the browser's clock
+  failure: "", // of the last request for the state
   rows: {},
   nodes: [],
   jobNames: new Map(), // by the key of a pod
@@ -24,29 +27,22 @@ const view = {
   grouping: null, // null until the user chooses: then the nodes decide
   widths: null, // likewise
   colouring: null, // likewise
-  jobOrder: { column: "", sign: 1 }, // without a column, waiting jobs come first, by queue and position
+  jobOrder: { column: "", sign: 1 }, // without a column, waiting jobs come first, by turn and position
   chosen: {}, // a new object for each question, so that late answers can be told
-  askedS: 0,
   answer: null,
+  isGone: false, // the chosen pod
+  search: null, // for the chosen pod's remedies; see questions.js
   repair: null,
   progress: "",
   podsByNode: new Map(), // for the nodes that the details are about
 };
 let opener = null;
 
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-
-function draw() {
-  drawLists(view);
-  drawDetails(view);
-  drawNodes(view);
-}
-
 function take(state) {
-  const last = view.state;
+  const { state: last, rows: lastRows } = view;
   if (state.frame === last?.frame && !saved) return;
   view.rate = state.isWhole ? null : (state.decided - last.decided) / (state.nowS - last.nowS);
-  view.rows = Object.assign(state.isWhole ? {} : view.rows, state.rows);
+  view.rows = { ...(!state.isWhole && lastRows), ...state.rows };
   view.jobNames = jobNamesOfPods(state.jobs ?? {});
   const reservations = (state.setAside ?? []).map((room) => ({ ...room, job: view.jobNames.get(room.pod) ?? room.job }));
   const setAside = Map.groupBy(reservations, (room) => room.node);
@@ -54,63 +50,37 @@ function take(state) {
   view.state = state;
   colourTeams(view);
   drawNamespaces(view);
-  const waits = ({ causes }) => causes.some((cause) => cause.pods.includes(view.chosen.pod));
-  if (!last || saved || waits(last) !== waits(state)) return choose();
-  const changed = Object.values(state.rows);
+  if (!last || saved) return choose(view);
+  const changed = namesOfChanged(lastRows, view.rows);
   const hasOtherRoom = JSON.stringify(last.setAside) !== JSON.stringify(state.setAside);
-  if (changed.length || state.isWhole || hasOtherRoom) draw();
+  if (changed.length || state.isWhole || hasOtherRoom) draw(view);
   else drawLists(view);
-  const outdated = changed.map((node) => node?.name).filter((name) => view.podsByNode.has(name));
-  if (outdated.length) load("", () => withPodsOn(outdated));
+  followChoice(view, last, changed);
+}
+
+/** The nodes that have come, gone or changed. A whole state repeats the others. */
+function namesOfChanged(before, after) {
+  const differs = (row) => before[row] !== after[row] && JSON.stringify(before[row]) !== JSON.stringify(after[row]);
+  return Object.keys({ ...before, ...after }).filter(differs).flatMap((row) => [before[row]?.name, after[row]?.name]).filter(Boolean);
 }
 
 async function follow() {
+  const ticker = setInterval(drawAge, POLL_MS, view); // it goes on while a request hangs
   do {
     try {
-      if (!document.hidden || !view.state) take(await ask("state", { since: view.state?.frame ?? 0 }));
-      fill(byId("problem"));
+      if (!document.hidden || !view.state) {
+        const state = await ask("state", { since: view.state?.frame ?? 0 });
+        view.currentAtMs = Date.now() - 1000 * state.ageS;
+        take(state);
+      }
+      view.failure = "";
     } catch (error) {
-      fill(byId("problem"), `No update${view.state ? ` since ${clockText(view.state.nowS)}` : ""}: ${error.message}. Trying again.`);
+      view.failure = error.message;
     }
+    drawAge(view);
     await pause(POLL_MS);
   } while (view.state?.isLive ?? true);
-}
-
-/** `question` returns new fields for the view. Returns false if it fails, or if the user has chosen something else. */
-async function load(progress, question) {
-  const { chosen } = view;
-  view.progress = progress || view.progress;
-  drawDetails(view);
-  const fields = await question().catch((error) => ({ progress: `No answer: ${error.message}.` }));
-  if (chosen !== view.chosen) return false;
-  Object.assign(view, progress && { progress: "" }, fields);
-  draw();
-  return !fields.progress;
-}
-
-async function withPodsOn(names) {
-  const loaded = [];
-  for (const name of names) loaded.push([name, await podsOn(view, name)]);
-  return { podsByNode: new Map([...view.podsByNode, ...loaded]) };
-}
-
-async function choose(answered) {
-  const chosen = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
-  Object.assign(view, { chosen, askedS: view.state.nowS, answer: null, repair: null, podsByNode: new Map() });
-  byId("details").scrollTop = 0;
-  if (!chosen.pod) return chosen.node ? load("Asking…", () => withPodsOn([chosen.node])) : draw();
-  const about = (path) => async () => {
-    const answer = await answerAbout(view, chosen.pod, path);
-    const { node, nodes, because } = answer.explanation;
-    const resource = (path === "pod" && because.resource) || view.resource;
-    const nearest = node ? [node] : (nodes?.[0].names.slice(0, 3) ?? []);
-    return { answer, resource, ...(await withPodsOn(nearest)) };
-  };
-  if (!(await load("Asking…", about("pod")))) return;
-  answered?.();
-  if (!saved && view.answer.explanation.state === "waiting") {
-    await load("Searching for remedies…", about("repairs"));
-  }
+  clearInterval(ticker);
 }
 
 function showRun(index) {
@@ -119,35 +89,14 @@ function showRun(index) {
   if (saved.results) drawSimulation(saved, view.run);
 }
 
-async function find() {
-  const typed = byId("find").value;
-  const text = typed.trim().toLowerCase();
-  if (!text || !view.state) return fill(byId("found"));
-  await pause(TYPING_MS);
-  if (typed !== byId("find").value) return;
-  const item = (link, kind) => make("li", {}, link, make("small", {}, kind));
-  const nodes = view.nodes.filter((node) => node.name.includes(text)).sort((a, b) => a.name.length - b.name.length).slice(0, MOST_MATCHES);
-  const pods = await podsLike(view, text).then(
-    (keys) => keys.map((key) => item(podLink(key), "pod")),
-    (error) => [item(`No answer about pods: ${error.message}.`)],
-  );
-  const items = [...nodes.map((node) => item(nodeLink(node.name), "node")), ...pods];
-  if (typed === byId("find").value) fill(byId("found"), items.length ? items : item("Nothing has this name."));
-}
-
-function endSearch() {
-  byId("find").value = "";
-  fill(byId("found"));
-}
-
 const BUTTONS = {
-  again: () => choose(),
+  again: () => choose(view),
   run: showRun,
   close() {
     const twin = [...(opener?.section?.querySelectorAll("a") ?? [])].find((each) => each.hash === opener.hash);
     history.pushState(null, "", "#");
     (twin ?? byId("find")).focus();
-    choose();
+    choose(view);
   },
   resource(name) {
     view.resource = name;
@@ -170,8 +119,7 @@ const BUTTONS = {
     drawNodes(view);
   },
   async repair(index) {
-    const repair = view.answer.explanation.repairs[index];
-    await load("", async () => (repair === view.repair ? { repair: null } : { repair, ...(await withPodsOn(nodesOfRepair(repair))) }));
+    await toggleRepair(view, view.answer.explanation.repairs[index]);
     document.querySelector(".touched")?.scrollIntoView({ block: "nearest" });
   },
 };
@@ -188,7 +136,7 @@ addEventListener("keydown", (event) => {
   const isTyping = event.target === byId("find");
   if (event.key === "Escape" && byId("find").value) endSearch();
   else if (event.key === "Escape" && !byId("details").hidden) BUTTONS.close();
-  else if (event.key === "Enter" && isTyping) byId("found").querySelector("a")?.click();
+  else if (event.key === "Enter" && isTyping) openBestMatch(view);
   else if (event.key === "/" && !event.target.matches("input")) {
     event.preventDefault();
     byId("find").focus();
@@ -204,7 +152,7 @@ function reveal(target) {
 
 addEventListener("hashchange", () => {
   if (!view.state) return;
-  choose(() => reveal(byId("details"))); // without the answer, the page may be too short to scroll so far
+  choose(view, () => reveal(byId("details"))); // without the answer, the page may be too short to scroll so far
   const target = byId("queue" in view.chosen ? "jobs" : "details");
   target.focus({ preventScroll: true });
   reveal(target);
@@ -212,9 +160,9 @@ addEventListener("hashchange", () => {
 
 byId("namespace").addEventListener("change", ({ target }) => {
   view.namespace = target.value;
-  draw();
+  draw(view);
 });
-byId("find").addEventListener("input", find);
+byId("find").addEventListener("input", () => showMatches(view));
 byId("job-search").addEventListener("input", () => drawLists(view));
 if (!saved) follow();
 else if (!saved.runs.length) drawOnlyAnswer(saved);

@@ -1,14 +1,11 @@
 // The queues of teams: a bar for each resource, with the guarantee, what is used and borrowed, and the limit.
 import { address, byId, fill, make } from "./dom.js";
 import { teamColour, teamSwatch } from "./teams.js";
-import { amountText, brief, counted, durationText, podLink, resourceText } from "./words.js";
+import { amountText, brief, counted, durationText, ordinal, podLink, resourceText } from "./words.js";
 
 const LEAST_SHOWN = 0.0005; // less would read 0.0 %
 const KIND_OF_GROUP = /^[a-z]+:/; // as in volcano:team/job
 const percentText = (part) => `${(100 * part).toFixed(1)}\u00a0%`;
-
-const ORDINAL_ENDINGS = { one: "st", two: "nd", few: "rd", other: "th" };
-const ordinal = (number) => `${number}${ORDINAL_ENDINGS[new Intl.PluralRules("en", { type: "ordinal" }).select(number)]}`;
 
 export function drawQueues({ queues = [], faults = [], notes = [] }, waits, hasWait) {
   byId("queues").hidden = !queues.length;

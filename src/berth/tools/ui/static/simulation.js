@@ -25,7 +25,8 @@ export function drawSimulation({ runs, summary, results }, run) {
 
 function resultTable({ title, head, rows, isFolded }) {
   if (isFolded) return make("details.wide", {}, make("summary", {}, title), grid(head, rows));
-  return make(head.length > MOST_NARROW_COLUMNS ? "div.wide" : "div", {}, make("h3", {}, title), grid(head, rows));
+  const named = rows.map(([name, ...cells]) => [make("span.row-name", {}, name), ...cells]);
+  return make(head.length > MOST_NARROW_COLUMNS ? "div.wide" : "div", {}, make("h3", {}, title), grid(head, named));
 }
 
 function chart(title, words, paths, endS, legend) {

@@ -9,12 +9,16 @@ export const devicesText = (resource) => (/\/gpu$|^gpu\.[^/]+$/.test(resource) ?
 export const namespaceOf = (key) => key.split("/")[0];
 export const isIn = (namespace, key) => !namespace || namespaceOf(key) === namespace;
 
+const ORDINAL_ENDINGS = { one: "st", two: "nd", few: "rd", other: "th" };
+export const ordinal = (number) => `${number}${ORDINAL_ENDINGS[new Intl.PluralRules("en", { type: "ordinal" }).select(number)]}`;
+
 const CLOUD_DOMAIN = /(?<=[a-z0-9])\.[a-z0-9.-]+\.internal(?![\w/=-])/g;
 const TEMPLATE_HASH = /-[b-df-hj-np-tv-xz24-9]{8,10}-(?=[b-df-hj-np-tv-xz24-9]{5}\b)/g;
 const LAST_HASH = /-[b-df-hj-np-tv-xz24-9]{8,10}$/;
 
 /** If no source has a pod's ReplicaSet, that stands for the workload, with its hash. */
 export const workloadOf = (pod) => pod.workload.replace(LAST_HASH, "");
+export const keyOfMissing = (missing) => missing.workload.split(" ").at(-1);
 export const nameOf = (key) => key.split("/")[1];
 
 /** A name or a sentence, without the domains of nodes and the hashes in the names of pods. Not for commands. */
