@@ -72,7 +72,7 @@ def test_a_configuration_without_the_plugin_gets_no_rejections(replayed, tmp_pat
     assert (code, difference[:-3]) == (3, "web waited; it would go to ")
 
 
-def test_the_rejections_outlast_the_call_of_an_extender(replayed):
+def test_a_decision_with_an_extender_is_equal(replayed):
     managed = [{"name": GPU, "ignoredByScheduler": True}]
     extender = {"urlPrefix": "http://gpu", "filterVerb": "filter", "managedResources": managed}
     config = decoded(a_document(**CONFIG, extenders=[extender]))

@@ -295,7 +295,7 @@ class Adapter:
     def epoch(self) -> Hashable:
         self._filter.trim_codes()
         self._link.views.update()
-        return self._link.epoch(), self._link.views.detail_changes, self._uncached_results, self._recording.num_replays
+        return self._link.epoch(), self._link.views.detail_changes, self._uncached_results
 
     def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
         if not len(nodes.rows):
@@ -325,6 +325,7 @@ class Adapter:
             return self._guard.call("Filter", view, partial(self._filter.ask, view, some), None)
 
         if self._is_replayed:
+            self._uncached_results += 1  # the next cycle has other recorded rejections
             return self._filter.codes_of(self._recording.recall(self.name, pod, nodes))
         view = self._view(state, pod)
         views = self._link.views

@@ -44,24 +44,17 @@ class RecordedRejections:
     Attributes:
         noted: collects the rejections while a cycle is being recorded, and is None otherwise.
         replayed: the recorded rejections of the cycle that is being replayed.
-        num_replays: changes with *replayed*, so that no cached result outlasts it.
     """
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self.noted: CycleRejections | None = None
         self.replayed: CycleRejections = {}
-        self.num_replays = 0
 
     def note(self, plugin: str, pod: PodInfo, rejected: NodeView, statuses: Iterable[Status]) -> None:
         if self.noted is not None and not self._cluster.is_dry_run:
             known = self.noted.setdefault((plugin, pod.spec_template), PodRejections(pod, {}))
             known.statuses.update(zip(self._states(rejected), statuses, strict=True))
-
-    def replay(self, rejections: CycleRejections) -> None:
-        if rejections or self.replayed:
-            self.num_replays += 1
-        self.replayed = rejections
 
     def is_replaying(self, plugin: str) -> bool:
         return any(name == plugin for name, _ in self.replayed)

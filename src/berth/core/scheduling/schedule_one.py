@@ -168,7 +168,7 @@ class Attempts:
         recorder = self.recorder
         on_found = None
         if recorder is not None:
-            recorder.cycle_begins(finder, attempt.progress)
+            recorder.cycle_begins(finder)
             on_found = recorder.nodes_found
         try:
             extenders = None if finder.is_for_resizes else self._extenders.consult(attempt)

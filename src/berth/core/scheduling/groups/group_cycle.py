@@ -93,7 +93,7 @@ class GroupCycles:
         finder = self._core.profiles.finders[entry.profile]
         extenders = self._extenders.consult(attempt, GroupExtenderQueries)
         if recorder is not None:
-            recorder.cycle_begins(finder, attempt.progress)
+            recorder.cycle_begins(finder)
         tie_breaker = entry.consecutive_errors_count  # so the same cluster gives the same message in each attempt
         with GroupSearch(finder, self._core.cluster, entry.members, tie_breaker, attempt.progress) as search:
             last_round = self._rounds.get(entry.root.key)

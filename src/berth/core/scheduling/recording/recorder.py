@@ -97,7 +97,7 @@ class Recorder:
         else:
             self._write(ObjectLine(t=now_s, kind=name, now=obj, audit=event.label))
 
-    def cycle_begins(self, finder: NodeFinder, progress: Progress | None = None) -> None:
+    def cycle_begins(self, finder: NodeFinder) -> None:
         """Prepare to record the scheduling cycle of a pod or gang: write the pending state changes first.
 
         Also note the node at which *finder* will start to search, so that a replay can evaluate the same nodes.
@@ -106,8 +106,7 @@ class Recorder:
         self._sample_start = finder.sampler.start
         self._num_timeouts = self._cluster.device_claims.num_timeouts
         self._found = None
-        # A cycle that is resumed after an extender's answer does not run its filters again.
-        self._rejections.noted = {} if progress is None else progress.kept.setdefault(RecordedRejections, {})
+        self._rejections.noted = {}
 
     def nodes_found(self, found: Found) -> None:
         self._found = found
@@ -181,8 +180,6 @@ class Recorder:
         claims = self._cluster.device_claims
         rejections = self._rejections.noted or {}
         self._rejections.noted = None
-        if progress is not None:  # the next chunk of a gang has a decision of its own
-            progress.kept.pop(RecordedRejections, None)
         return DecisionLine(
             t=now_s,
             out="bind",

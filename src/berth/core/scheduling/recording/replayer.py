@@ -105,7 +105,7 @@ class Replayer:
             raise NotReplayableError(_TIME_LIMIT)
         self._replayed.clear()
         self._cluster.attached(KubeletRejections).replay(line.closed)
-        self._cluster.attached(RecordedRejections).replay(self._rejections(line))
+        self._cluster.attached(RecordedRejections).replayed = self._rejections(line)
         self._cluster.device_claims.are_shared = lambda: line.shared_devices
         self._cluster.device_claims.collided = set(line.collided)
         claims = self._cluster.objects.list(RESOURCE_CLAIM) if line.unwanted else ()
