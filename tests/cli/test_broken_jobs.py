@@ -124,6 +124,13 @@ def test_an_init_container_between_two_failures_is_reported_once(live):
     assert text.count("--container=main --previous") == 1
 
 
+def test_a_restarting_pod_whose_node_selector_has_no_effect_keeps_the_command_for_its_log(live):
+    pod = merge_patch(a_pod("web", containerStatuses=CRASHING), {"spec": {"nodeSelector": {"disk": "ssd"}}})
+    text = live("why web", pod)
+    assert "disk" in text.splitlines()[0]
+    assert text.count("--container=main --previous") == 1
+
+
 ELSEWHERE = a_pod("other", gpus=8, namespace="b", containerStatuses=CRASHING)
 OTHER_POOL = merge_patch(a_gpu_node("m", 8), {"metadata": {"uid": "m"}, "spec": {"unschedulable": True}})
 BLOCKERS = {

@@ -1,12 +1,18 @@
 """A simulation's messages have the times of the user's jobs, and its outputs agree with each other."""
 
+import json
 from pathlib import Path
 
 import pytest
+from testkit.builders.config import a_document
 from testkit.simulations import printed
 
+from berth.api.json_objects import merge_patch
+from berth.core.config.types import KubeSchedulerConfiguration
 from berth.simulated.worlds.snapshot import DEFAULT_NOW_S, Snapshot
-from berth.tools.reports.simulated_times import in_users_time
+from berth.testing import a_node
+from berth.testing.world_api import manifest_of
+from berth.tools.reports.simulated_times import UsersTimes
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 DAY_S = 86400
@@ -29,7 +35,38 @@ DATED = Snapshot(begins_s=DEFAULT_NOW_S + 2 * DAY_S, notes=(NOTE,))
     ids=["jobs with dates", "no dates", "an exported cluster", "a note", "before the start", "no end", "no time"],
 )
 def test_a_time_in_a_sentence(source, text, expected):
-    assert in_users_time([text], list[str], source) == [expected]
+    assert UsersTimes(source, KubeSchedulerConfiguration()).of_document([text], list[str]) == [expected]
+
+
+REPAIRS = """
+from berth.v1 import Args, Plugin
+
+
+class RepairsArgs(Args, frozen=True):
+    since: str
+
+
+class Repairs(Plugin):
+    args: RepairsArgs
+
+    def filter(self, pod, node):
+        return f"node(s) are in repair from {self.args.since} until {node.metadata.annotations['until']}"
+"""
+
+
+def test_a_plugin_quotes_the_dates_of_an_annotation_and_of_its_arguments(tmp_path):
+    since, until = "2026-03-04T09:00:00Z", "2026-03-05T12:00:00Z"
+    node = merge_patch(manifest_of(a_node("n")), {"metadata": {"annotations": {"until": until}}})
+    profile = {
+        "plugins": {"multiPoint": {"enabled": [{"name": "Repairs"}]}},
+        "pluginConfig": [{"name": "Repairs", "args": {"since": since}}],
+    }
+    (tmp_path / "repairs.py").write_text(REPAIRS)
+    (tmp_path / "config.json").write_text(json.dumps(a_document(profiles=[profile])))
+    (tmp_path / "node.json").write_text(json.dumps(node))
+    (tmp_path / "jobs.csv").write_text("name,arrival,duration,cpu\ntrain,2026-03-02 08:00,1h,1\n")
+    files = f"{tmp_path}/node.json {tmp_path}/jobs.csv --config {tmp_path}/config.json --plugin-dir {tmp_path}"
+    assert f"in repair from {since} until {until}" in printed(f"{files} -o json")
 
 
 @pytest.mark.slow

@@ -40,7 +40,7 @@ from berth.tools.reports.history_page import history_html
 from berth.tools.reports.over_time_plot import over_time_svg
 from berth.tools.reports.over_time_text import time_text
 from berth.tools.reports.simulate_advice import next_step
-from berth.tools.reports.simulated_times import with_users_times
+from berth.tools.reports.simulated_times import UsersTimes
 from berth.tools.reports.simulation_text import simulation_text
 from berth.tools.reports.terminal import encoded, safe
 from berth.tools.simulate.delayed_arrivals import has_times, misspelt_times
@@ -149,7 +149,8 @@ def _simulate(options: Namespace) -> int:
             options, snapshot, replace(scenario, timing=replace(scenario.timing, call_timer=call_timer))
         )
         simulation, worlds = run_simulation(setups, scenario, measures, partial(_progress, show), show)
-    simulation = with_users_times(simulation, [each.snapshot for each in setups])
+    times = (UsersTimes(each.snapshot, each.effective.config) for each in setups)
+    simulation = replace(simulation, runs=list(map(UsersTimes.of_run, times, simulation.runs, strict=True)))
     _print_result(options, simulation, worlds, scenario)
     return _check_waiting(options, simulation, snapshot) if options.fail_if_waiting else 0
 

@@ -1,5 +1,7 @@
 """`ProfileOwners`: which profiles of a simulated cluster stand for schedulers other than Berth."""
 
+from collections.abc import Collection
+
 from berth.api.pod import Pod
 
 
@@ -23,3 +25,8 @@ class ProfileOwners:
 
     def is_for_kube_scheduler(self, pod: Pod) -> bool:
         return pod.spec.scheduler_name in self.of_kube_scheduler
+
+    def may_be_for_berth(self, pod: Pod, profiles: Collection[str]) -> bool:
+        """Return False for kube-scheduler's pod, and if Berth's configuration is known and lacks the pod's profile."""
+        own = set(profiles) - self.assumed
+        return not self.is_for_kube_scheduler(pod) and (not own or pod.spec.scheduler_name in own)

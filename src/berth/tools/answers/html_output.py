@@ -13,7 +13,7 @@ from berth.tools.answers.cluster_copy_answers import CopyAnswers
 from berth.tools.answers.page_answers import answer_in_copy
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.remedies.search import SearchOptions
-from berth.tools.reports.simulated_times import in_users_time
+from berth.tools.reports.simulated_times import UsersTimes
 from berth.tools.reports.teams_text import main_device
 from berth.tools.simulate.results import RunResult, Simulation
 from berth.tools.ui.cluster_copy_data import last_bindings, state_of
@@ -61,8 +61,9 @@ def _simulated(answers: CopyAnswers, run: RunResult, device: str) -> SavedRun:
     pods = {pod.key: pod for each in state.causes if (pod := world.pod(each.pods[0]))}
     examples = (each.example for each in answers.about_many(list(pods.values())).causes)
     searched = {each.pod: pod_answer(each, pod_use(world.cluster, pods[PodKey(each.pod)])) for each in examples}
-    answered = in_users_time({**saved.answers, **searched}, dict[str, PodAnswer | None], world.source)
-    causes = in_users_time(list(state.causes), list[WaitingCause], world.source)
+    times = UsersTimes(world.source, world.scheduler.config)
+    answered = times.of_document({**saved.answers, **searched}, dict[str, PodAnswer | None])
+    causes = times.of_document(list(state.causes), list[WaitingCause])
     saved = replace(saved, state=replace(saved.state, causes=causes), answers=answered)
     devices = device_history(run, device)
     return replace(saved, name=run.config, before=run.before.nodes, timeline=run.timeline, devices=devices)

@@ -152,7 +152,7 @@ class Procedure:
         if not pod.spec.node_name:
             return found
         world = self._world
-        bound = BoundPod(world.cluster, pod, SEES_ALL, found, partial(workload_of_bound_pod, world, pod))
+        bound = BoundPod(world.scheduler.dry_runs(), pod, SEES_ALL, found, partial(workload_of_bound_pod, world, pod))
         return with_ineffective_rule(with_unsuitable_node(found, pod, world.get, bound), bound)
 
     def _with_placement_edits(self, found: Diagnosis, pod: Pod, search: SearchOptions) -> Diagnosis:

@@ -165,7 +165,7 @@ class _Trials:
     def _has_symptom(self, pod: Pod) -> bool:
         if unsuitable := self._misplacement.unsuitable_nodes:
             return pod.spec.node_name in unsuitable
-        results = misplacements(BoundPod(self._world.cluster, pod))
+        results = misplacements(BoundPod(self._world.scheduler.dry_runs(), pod))
         return any(each.symptom and each.goal == self._misplacement.goal for each in results)
 
 

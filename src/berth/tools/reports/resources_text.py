@@ -31,10 +31,10 @@ def in_demand(*uses: ClusterUse) -> list[str]:
 def totals_of(use: ClusterUse, resource: str) -> FreeResource:
     """Return the totals of a resource. Reserved devices do not count as free."""
     totals = next((each for each in use.resources if each.resource == resource), FreeResource(resource, 0, 0, 0))
-    if not (reserved := _reserved(use, resource)):
+    if not totals.reserved:
         return totals
     largest = max(_unreserved(each, resource) for each in use.nodes if not each.cordoned)
-    return replace(totals, free=totals.free - reserved, largest=largest)
+    return replace(totals, free=totals.free - totals.reserved, largest=largest)
 
 
 def free_text(node: NodeUse, resource: str) -> str:
@@ -46,10 +46,6 @@ def free_text(node: NodeUse, resource: str) -> str:
 
 def _unreserved(node: NodeUse, resource: str) -> int:
     return node.free.get(resource, 0) - node.reserved.get(resource, 0)
-
-
-def _reserved(use: ClusterUse, resource: str) -> int:
-    return sum(each.reserved.get(resource, 0) for each in use.nodes if not each.cordoned)
 
 
 def _headroom_of_waiting(run: RunResult) -> RoomForPods | None:
@@ -79,7 +75,7 @@ def resource_facts(run: RunResult) -> Iterator[tuple[str, str]]:
     """Yield labelled rows on how the free resources are spread over the nodes, and on the total requests."""
     for name in in_demand(run.after):
         yield f"Free {resource_text(name)}", _per_node(run.after, name)
-        if reserved := _reserved(run.after, name):
+        if reserved := totals_of(run.after, name).reserved:
             yield f"Reserved {resource_text(name)}", f"{reserved} idle, which only the jobs with a reservation may use"
     headroom = _headroom_of_waiting(run)
     if headroom and not headroom.fit and (in_one_piece := min(headroom.in_one_piece.values(), default=0)):

@@ -6,54 +6,61 @@ for jobs that begin on 2 March at 08:00, which is 12:40 on that day.
 """
 
 import re
-from collections.abc import Sequence
+from functools import cached_property
 from typing import Any, Final
 
 import msgspec
 from msgspec.structs import replace
 
 from berth.api.json_objects import parse_time, rfc3339_at
+from berth.core.config.types import KubeSchedulerConfiguration
 from berth.simulated.worlds.snapshot import DEFAULT_NOW_S, Snapshot
 from berth.tools.reports.over_time_text import time_text
-from berth.tools.simulate.results import Filling, RunResult, Simulation, WaitingPods
+from berth.tools.simulate.results import Filling, RunResult, WaitingPods
 
-_TIME_IN_SENTENCE: Final = re.compile(r"(?<= )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
-
-
-def with_users_times(simulation: Simulation, sources: Sequence[Snapshot]) -> Simulation:
-    """Convert the messages of each run. *sources* has what each run has started from."""
-
-    def converted(run: RunResult, source: Snapshot) -> RunResult:
-        waiting = in_users_time(run.waiting, list[WaitingPods], source)
-        return replace(run, waiting=waiting, filling=run.filling and in_users_time(run.filling, Filling, source))
-
-    return replace(simulation, runs=list(map(converted, simulation.runs, sources, strict=True)))
+_TIME: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
+_TIME_IN_SENTENCE: Final = re.compile(f"(?<= ){_TIME}")
 
 
-def in_users_time[T](document: T, kind: type[T], source: Snapshot) -> T:
-    """Convert the sentences in a *document* of the type *kind*. Without dates, a time counts from the start."""
-    if source.begins_s is None and source.now_s != DEFAULT_NOW_S:  # the clock continues the cluster's own time
-        return document
-    return msgspec.convert(_converted(msgspec.to_builtins(document), source), kind)
+class UsersTimes:
+    """Converts the sentences of a run that has started from *source*. Without dates, a time counts from the start."""
 
+    def __init__(self, source: Snapshot, config: KubeSchedulerConfiguration) -> None:
+        self._source = source
+        self._config = config
 
-def _converted(value: Any, source: Snapshot) -> Any:
-    if isinstance(value, dict):
-        return {key: _converted(each, source) for key, each in value.items()}
-    if isinstance(value, list | tuple):
-        return [_converted(each, source) for each in value]
-    if isinstance(value, str) and value not in source.notes:  # the notes on the sources have the user's dates
-        return _TIME_IN_SENTENCE.sub(lambda match: _time_text(match[0], source), value)
-    return value
+    def of_run(self, run: RunResult) -> RunResult:
+        waiting = self.of_document(run.waiting, list[WaitingPods])
+        return replace(run, waiting=waiting, filling=run.filling and self.of_document(run.filling, Filling))
 
+    def of_document[T](self, document: T, kind: type[T]) -> T:
+        source = self._source
+        if source.begins_s is None and source.now_s != DEFAULT_NOW_S:  # the clock continues the cluster's own time
+            return document
+        return msgspec.convert(self._converted(msgspec.to_builtins(document)), kind)
 
-def _time_text(text: str, source: Snapshot) -> str:
-    try:
-        elapsed_s = parse_time(text).timestamp() - int(source.now_s)
-        if elapsed_s < 0:  # the time is from the sources
+    def _converted(self, value: Any) -> Any:
+        if isinstance(value, dict):
+            return {key: self._converted(each) for key, each in value.items()}
+        if isinstance(value, list | tuple):
+            return [self._converted(each) for each in value]
+        if isinstance(value, str) and value not in self._source.notes:  # the notes on the sources have the user's dates
+            return _TIME_IN_SENTENCE.sub(lambda match: self._time_text(match[0]), value)
+        return value
+
+    def _time_text(self, text: str) -> str:
+        begins_s = self._source.begins_s
+        try:
+            elapsed_s = parse_time(text).timestamp() - int(self._source.now_s)
+            if elapsed_s < 0 or (elapsed_s > 0 and text in self._written_by_user):
+                return text
+            if begins_s is None:
+                return f"{time_text(elapsed_s)} after the start"
+            return rfc3339_at(int(begins_s) + elapsed_s)
+        except ValueError, OverflowError:  # a plugin may write any digits, and a wait may never end
             return text
-        if source.begins_s is None:
-            return f"{time_text(elapsed_s)} after the start"
-        return rfc3339_at(int(source.begins_s) + elapsed_s)
-    except ValueError, OverflowError:  # a plugin may write any digits, and a wait may never end
-        return text
+
+    @cached_property
+    def _written_by_user(self) -> frozenset[str]:
+        """The times that a plugin may quote, such as the end of a repair in a node's annotation or in its arguments."""
+        return frozenset(re.findall(_TIME, repr((self._source.objects, self._config.profiles))))

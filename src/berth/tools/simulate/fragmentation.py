@@ -37,7 +37,8 @@ def cluster_use(world: SimulatedCluster) -> ClusterUse:
     for name in (*table.resources(), PODS):
         if allocatable := sum(each.allocatable.get(name, 0) for each in usable):
             free = [max(each.free.get(name, 0), 0) for each in usable]
-            resources.append(FreeResource(name, allocatable, sum(free), max(free)))
+            reserved = sum(each.reserved.get(name, 0) for each in usable)
+            resources.append(FreeResource(name, allocatable, sum(free), max(free), reserved))
     profiles = world.scheduler.profiles
     with world.scheduler.dry_runs().asking():
         fitting_copies = [

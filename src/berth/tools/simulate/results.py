@@ -40,12 +40,16 @@ class NodeUse(_Result, frozen=True):
 
 
 class FreeResource(_Result, frozen=True):
-    """The totals of one resource over all uncordoned nodes. *largest* is the most that is free on a single node."""
+    """The totals of one resource over all uncordoned nodes. *largest* is the most that is free on a single node.
+
+    *reserved* is the part of *free* that is reserved for a job, or for a nominated pod.
+    """
 
     resource: str
     allocatable: int
     free: int
     largest: int
+    reserved: int = 0
 
 
 class RoomForPods(_Result, frozen=True):

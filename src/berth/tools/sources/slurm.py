@@ -130,7 +130,7 @@ def _jobs_by_line(rows: _Rows) -> tuple[_Rows, list[InputError]]:
     jobs = {}
     errors = []
     amounts = (row[meaning] for row in rows.values() for meaning in ("run time", "memory") if meaning in row)
-    values = TableValues(amounts, separator="")  # for an export whose amounts have ordinary units
+    values = TableValues(amounts, separator=",")  # for amounts with ordinary units; as in sacct, a point is decimal
     for line in _lines_of_jobs(rows):
         try:
             jobs[line] = _job(rows[line], values)

@@ -74,12 +74,13 @@ def skewed(wait, delays_s, scheduler="berth", kind="Deployment"):
     ("wait", "delays_s", "scheduler", "cause", "blames_scale_down"),
     [
         pytest.param("5m", (300, 0, 0), "berth", "became a preference", False, id="the pod was bound late"),
-        pytest.param("5m", (0, 0, 300), "berth", "became a preference", False, id="a neighbour was bound late"),
+        pytest.param("5m", (0, 0, 300), "berth", "can become a preference", True, id="a neighbour was bound late"),
         pytest.param("5m", (299, 0, 0), "berth", "became a preference", False, id="the API server's clock lags"),
         pytest.param("5m", (0, 0, 200), "berth", "allows a skew of 1", True, id="all were bound within the wait"),
         pytest.param("0s", (0, 0, 0), "berth", "can become a preference", True, id="there is no wait"),
         pytest.param("soon", (300, 0, 0), "berth", "allows a skew of 1", True, id="the annotation is invalid"),
         pytest.param("5m", (300, 0, 0), "default-scheduler", "allows a skew", True, id="kube-scheduler ignores it"),
+        pytest.param("5m", (300, 0, 0), "volcano", "allows a skew", True, id="another scheduler ignores it"),
     ],
 )
 def test_the_time_of_the_bindings_tells_the_cause_of_a_skew(wait, delays_s, scheduler, cause, blames_scale_down):

@@ -362,6 +362,6 @@ def test_a_tenant_learns_no_other_node_and_no_taint(nodes, places, spec):
     pod = world.pod(f"default/{first_pod(world)['metadata']['name']}")
     viewer = Viewer(lambda namespace: namespace == "default", False)
     found = diagnose(world.scheduler.dry_runs(), pod, viewer=viewer)
-    found = explanation_of(with_ineffective_rule(found, BoundPod(world.cluster, pod, viewer, found)))
+    found = explanation_of(with_ineffective_rule(found, BoundPod(world.scheduler.dry_runs(), pod, viewer, found)))
     words = set(" ".join((found.summary, *found.limits)).replace(".", " ").replace(",", " ").replace(":", " ").split())
     assert words.isdisjoint({"b", "c", "x", "y", "team=shop", "cordoned", "hdd"} - {pod.spec.node_name})

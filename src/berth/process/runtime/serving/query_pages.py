@@ -197,7 +197,7 @@ def explanation_steps(
             if CUT_SHORT in progress.kept:
                 return with_limits(before, _CUT_SHORT)
             if placed:
-                return with_ineffective_rule(before, BoundPod(dry_runs.cluster, placed.info.pod, viewer, before))
+                return with_ineffective_rule(before, BoundPod(dry_runs, placed.info.pod, viewer, before))
             if (
                 not with_remedies
                 or before.state != "waiting"

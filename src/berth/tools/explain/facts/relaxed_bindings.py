@@ -5,6 +5,7 @@ shows for life whether it was bound before or after the end of its wait.
 """
 
 import math
+from collections.abc import Collection
 from typing import Final, Literal
 
 from berth.api.pod import Pod
@@ -20,13 +21,13 @@ BindingOrder = Literal["strict", "after wait", "unknown"]
 _CLOCK_TOLERANCE_S: Final = 2
 
 
-def binding_order(cluster: ClusterView, pod: Pod) -> BindingOrder:
+def binding_order(cluster: ClusterView, profiles: Collection[str], pod: Pod) -> BindingOrder:
     """Return ``strict`` if the pod's spread cannot have been relaxed, and ``after wait`` if the pod has waited it out.
 
     The result is ``unknown`` if a time is missing, or if the wait is so short that every pod is bound after it.
     """
     wait_s = parse_wait_s(pod.metadata.annotations.get(RELAX_SPREAD_ANNOTATION, ""))
-    if wait_s is None or cluster.attached(ProfileOwners).is_for_kube_scheduler(pod) or cluster.group_of(pod):
+    if wait_s is None or not cluster.attached(ProfileOwners).may_be_for_berth(pod, profiles) or cluster.group_of(pod):
         return "strict"
     bindings = (each for each in pod.status.conditions if (each.type, each.status) == ("PodScheduled", "True"))
     bound_s = next((seconds_of(each.last_transition_time, math.inf) for each in bindings), math.inf)

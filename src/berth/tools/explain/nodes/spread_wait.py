@@ -69,7 +69,8 @@ def _with_end_of_wait(found: Diagnosis, dry_runs: DryRunScheduler, pod: Pod, val
 def _with_late_binding(found: Diagnosis, dry_runs: DryRunScheduler, pod: Pod) -> Diagnosis:
     has_hard = any(each.when_unsatisfiable == HARD for each in pod.spec.topology_spread_constraints)
     is_relaxable = has_hard or dry_runs.spread_relaxes_at_s(pod) < math.inf
-    if not is_relaxable or binding_order(dry_runs.cluster, pod) != "after wait" or _is_member(dry_runs, pod):
+    is_late = binding_order(dry_runs.cluster, dry_runs.profiles, pod) == "after wait"
+    if not is_relaxable or not is_late or _is_member(dry_runs, pod):
         return found
     text = f"It was bound after its hard spread constraints became preferences ({wait_text(pod)})."
     return replace(found, predicate=f"{found.predicate} {text}")

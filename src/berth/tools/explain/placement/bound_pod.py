@@ -12,8 +12,8 @@ from berth.api.node import Node, NodeSpec, Taint
 from berth.api.pod import Pod
 from berth.api.selectors import INDEX_LABELS, LabelSelector, compile_label_selector
 from berth.api.tolerations import CORDON, DO_NOT_SCHEDULE
-from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.table.pod_counts import PodSelection
+from berth.core.dry_runs import DryRunScheduler
 from berth.tools.explain.document import PodFacts
 from berth.tools.explain.formatting import HOSTNAME, SEES_ALL, Viewer, listed, workload_of
 from berth.tools.explain.misplacement import RECREATE, Misplacement, SpecEdit
@@ -59,18 +59,19 @@ class BoundPod:
 
     def __init__(
         self,
-        cluster: ClusterView,
+        dry_runs: DryRunScheduler,
         pod: Pod,
         viewer: Viewer = SEES_ALL,
         facts: PodFacts = _NO_FACTS,
         find_workload: Callable[[], JsonObject | None] = lambda: None,
     ) -> None:
-        self.cluster = cluster
+        self.cluster = dry_runs.cluster
+        self.profiles = dry_runs.profiles
         self.pod = pod
         self.viewer = viewer
-        self.info = cluster.info(pod)
+        self.info = self.cluster.info(pod)
         self.node_name = pod.spec.node_name
-        self.node = cluster.node(self.node_name)
+        self.node = self.cluster.node(self.node_name)
         self._facts = facts
         self._find_workload = find_workload
 

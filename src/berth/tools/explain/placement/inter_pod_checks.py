@@ -179,19 +179,22 @@ def _skewed(bound: BoundPod, rule: InterPodRule, crowded: Crowding) -> Misplacem
 
 def _relaxed(bound: BoundPod, rule: InterPodRule, crowded: Crowding) -> Misplacement | None:
     """Explain a skew by ``berth.dev/relax-spread-after``. Return None if all pods in the domain were bound strictly."""
-    orders = [(each, binding_order(bound.cluster, each)) for each in (bound.pod, *crowded.neighbours)]
+    orders = [(each, binding_order(bound.cluster, bound.profiles, each)) for each in (bound.pod, *crowded.neighbours)]
     late = [pod for pod, order in orders if order == "after wait"]
     suspects = late or [pod for pod, order in orders if order == "unknown"]
     if not suspects:
         return None
-    verb = "became" if late else "can become"
+    is_own = bool(late) and late[0] is bound.pod  # a neighbour may have been late for another reason, and long ago
+    verb = "became" if is_own else "can become"
     clause = f"its {rule.title} {verb} a preference after a wait ({wait_text(suspects[0])})"
-    evidence = f"{_LATER_CAUSES} can also cause a skew"
+    evidence = []
     if late:
         names = sorted((bound.viewer.pod(each, bound.pod.metadata.namespace) for each in late), key=natural)
-        evidence = f"the wait had ended when {listed(names)} {'was' if len(names) == 1 else 'were'} bound"
+        evidence.append(f"the wait had ended when {listed(names)} {'was' if len(names) == 1 else 'were'} bound")
+    if not is_own:
+        evidence.append(f"{_LATER_CAUSES} can also cause a skew")
     found = _crowded(bound, rule, crowded, clause)
-    return _with_restoring_edits(bound, rule, crowded, found._replace(evidence=(*found.evidence, evidence)))
+    return _with_restoring_edits(bound, rule, crowded, found._replace(evidence=(*found.evidence, *evidence)))
 
 
 def _with_restoring_edits(bound: BoundPod, rule: InterPodRule, crowded: Crowding, found: Misplacement) -> Misplacement:

@@ -23,6 +23,7 @@ from berth.tools.explain.diagnosis import (
 from berth.tools.explain.document import Finding, RestartingContainer, RestartingJob
 from berth.tools.explain.formatting import counted, listed, natural, short_amount_text
 from berth.tools.explain.messages.restart_loops import may_be_restarting, restarting_container
+from berth.tools.explain.placement.rule_checks import INEFFECTIVE_RULE
 
 _PLAIN_REASONS: Final = ("", "Error", "Completed")  # these say no more than the exit code
 _MOST_NAMED: Final = 3  # jobs in the explanation of a waiting pod; more would bury its own evidence
@@ -75,7 +76,7 @@ class RestartingJobs:
             return replace(found, quotes=(*found.quotes, *self._blockers(found, pod)))
         if found.state == "bound" and (container := self.container_of(pod)):
             quotes = [f"Its {_history(container)}."]
-            if found.finding is None:  # a finding has a command of its own
+            if found.finding is None or found.because.kind == INEFFECTIVE_RULE:  # other findings have that command
                 quotes.append(
                     f"For the log of the last failure, run: {logs_command(pod.metadata.namespace, container)}"
                 )
