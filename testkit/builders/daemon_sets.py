@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from berth.api.json_objects import JsonObject
+from berth.api.meta import OwnerReference
 from berth.api.pod import Pod
 from berth.testing import a_pod, a_term, an_object
 
@@ -33,7 +34,7 @@ def scheduled_at(time: str) -> dict[str, Any]:
 
 
 def a_daemon_pod(node: str, name: str = "agent", *, cpu: str = "1", is_bound: bool = True, **fields: Any) -> Pod:
-    owner = {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": name, "uid": name, "controller": True}
+    owner = OwnerReference("apps/v1", "DaemonSet", name, name, controller=True)
     return a_pod(
         f"{name}-{node}",
         namespace=NAMESPACE,

@@ -62,6 +62,31 @@ def test_two_daemon_sets_that_roll_out_together_do_not_block_each_other():
     assert (successor(world, "400m"), successor(world, "200m", "other"), num_started(world)) == (None, "n1", 0)
 
 
+def test_two_critical_daemon_sets_that_both_grow_do_not_wait_for_each_other():
+    critical = {"kind": "PriorityClass", "apiVersion": "scheduling.k8s.io/v1", "metadata": {"name": "critical"}}
+    other = a_daemon_pod("n1", "other", cpu="200m", status=LONG_AGO)
+    world = full_node(critical | {"value": 1000}, a_daemon_set("other", cpu="200m"), other, service_cpu="3500m")
+    for name, cpu in (("agent", "400m"), ("other", "300m")):
+        world.update(a_daemon_set(name, cpu=cpu, generation=2, priorityClassName="critical"))
+    world.delete(OLD, other)
+    assert world.place(a_daemon_pod("n1", cpu="400m", is_bound=False, priority=1000)).node == "n1"
+
+
+def test_a_template_without_requests_keeps_what_a_limit_range_has_given_its_pod():
+    world = full_node()
+    roll_out(world, "0")
+    assert (num_started(world), successor(world)) == (0, "n1")
+
+
+def test_another_pod_with_the_labels_of_the_daemon_set_frees_no_room_for_it():
+    older = scheduled_at("2029-01-01T00:00:00Z")
+    labels = dict(OLD.metadata.labels)
+    server = a_pod("server", namespace=OLD.metadata.namespace, labels=labels, cpu="3", on="n1", status=older)
+    world = full_node(server, service_cpu="700m")
+    world.delete(server, OLD)
+    assert successor(world, "200m", "other") == "n1"
+
+
 @pytest.mark.parametrize("others", [[], [BROKEN]], ids=["alone", "beside a broken DaemonSet"])
 def test_a_rollback_finds_the_room_of_the_old_pod(others):
     world = full_node(*others)

@@ -16,7 +16,7 @@ from berth.core.extending.watches import watch_kind
 from berth.core.messages.extender_calls import FilterReply
 from berth.core.registry import IN_TREE
 from berth.testing import a_node, a_pod, a_pod_group, a_world
-from berth.v1 import Object
+from berth.v1 import Object, Plugin, Watch
 
 CONFIG = {"profiles": [{"plugins": {"multiPoint": {"enabled": [{"name": "DaemonSetRoom"}]}}}]}
 NODES = ("n1", "n2", "n3")
@@ -61,6 +61,22 @@ def test_the_decisions_during_and_after_a_wait_are_equal(objects, replayed):
     tape.cut()
     world.advance(140)
     assert replayed(tape) == (0, [])
+
+
+class Maintenance(Plugin):
+    skips_what_ifs = True
+    windows = Watch("v1", "configmaps")
+
+    def filter(self, _pod, _node):
+        return "node(s) are in maintenance"
+
+
+def test_the_rejections_of_a_users_plugin_are_not_recorded():
+    """Its author may replay the recording to try an edit."""
+    world = a_world(a_node("n1"), plugins=[Maintenance])
+    tape = Tape(world._scheduler)
+    assert "maintenance" in world.place(a_pod()).message
+    assert [each.rejections for each in tape.decisions()] == [()]
 
 
 def test_a_configuration_without_the_plugin_gets_no_rejections(replayed, tmp_path_factory):

@@ -3,7 +3,6 @@
 import logging
 from collections.abc import Mapping, Sequence
 from itertools import chain
-from operator import attrgetter
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -48,16 +47,23 @@ class Daemon(NamedTuple):
 
     def pod_requests(self, nodes: Nodes, resources: Sequence[str]) -> Floats:
         """Return what its pod takes from each node, in shape (resources, nodes). The template may differ."""
-        taken = [{} if pod is None else {**pod.requests, "pods": 1} for pod in self._oldest_pods(nodes)]
+        pods = self._oldest_pods(nodes)
+        taken = [{**pod.requests, "pods": 1} if pod is not None and self._owns(pod) else {} for pod in pods]
         return np.array([[each.get(name, 0) for each in taken] for name in resources], dtype=np.float64)
 
     def _oldest_pods(self, nodes: Nodes) -> list[Pod | None]:
-        """Return its oldest pod on each node, even a terminating one.
+        """Return its oldest pod on each node, even a terminating one, or else another pod with its labels.
 
         The labels decide, because reading the owners in `Node.pods` takes a second for 150,000 pods.
         """
         by_node = zip(*(nodes.pods_with(labels, self.namespace) for labels in self.label_sets), strict=True)
-        return [min(chain(*found), key=attrgetter("scheduled_at_s"), default=None) for found in by_node]
+        return [min(chain(*found), key=self._rank, default=None) for found in by_node]
+
+    def _rank(self, pod: Pod) -> tuple[bool, float]:
+        return not self._owns(pod), pod.scheduled_at_s
+
+    def _owns(self, pod: Pod) -> bool:
+        return any((each.kind, each.name) == ("DaemonSet", self.name) for each in pod.metadata.owner_references)
 
 
 def read_daemon(plugin: Plugin, daemon_set: Object) -> Daemon | None:

@@ -167,20 +167,26 @@ class DaemonSetRoom(Plugin):
         self._resources = tuple(
             sorted({*_USUAL_RESOURCES, *(name for each in self._daemons for name in each.requests)})
         )
-        self._presence_inputs = [(each.namespace, each.label_sets, each.shape.selection) for each in self._daemons]
+        self._presence_inputs = [
+            (each.namespace, each.name, each.label_sets, each.shape.selection) for each in self._daemons
+        ]
 
     def _claims(self, pod: Pod, waits: Waits) -> list[Claim]:
         """Return the claims that the pod must respect, the highest priority first."""
         if not waits.running:
             return []
+        priority = pod.spec.priority or 0
         claims = [self._claim(row, waits) for row in waits.running]
         if owners := {owner.name for owner in pod.metadata.owner_references if owner.kind == "DaemonSet"}:
             # Only freed room has one owner. If DaemonSets left any other room to each other, none would get it.
             own = {(pod.metadata.namespace, name) for name in owners}
             others = (each for each in claims if (each.daemon.namespace, each.daemon.name) not in own)
             claims = [each._replace(ends_s=np.zeros_like(each.ends_s)) for each in others if each.handover_ends_s.any()]
+            # A rejected pod does not preempt, so equal DaemonSets that could preempt must not wait for each other.
+            if priority > self._default_priority():
+                claims = [each for each in claims if self._priority(each.daemon) != priority]
         claims.sort(key=lambda claim: -self._priority(claim.daemon))
-        return [claim for claim in claims if self._priority(claim.daemon) >= (pod.spec.priority or 0)]
+        return [claim for claim in claims if self._priority(claim.daemon) >= priority]
 
     def _claim(self, row: int, waits: Waits) -> Claim:
         ends_s = waits.running[row]
@@ -190,6 +196,9 @@ class DaemonSetRoom(Plugin):
     def _priority(self, daemon: Daemon) -> int:
         if named := self.classes.get(daemon.priority_class_name):
             return int(named.whole.get("value", 0))
+        return self._default_priority()
+
+    def _default_priority(self) -> int:
         defaults = (each.whole.get("value", 0) for each in self.classes if each.whole.get("globalDefault"))
         return int(min(defaults, default=0))
 

@@ -63,7 +63,9 @@ def room_in_the_way(pod: Pod, nodes: Nodes, claims: Sequence[Claim]) -> list[Kep
         kept.append(room)
         next_ends_s.append(ends_s[1])
     for index, ends_s in enumerate(next_ends_s):
-        kept[index], free = _exchanged(kept[index], free, kept[index].daemon.requests, ends_s)
+        room = kept[index]
+        wanted = {**room.amounts, **room.daemon.requests}  # a LimitRange may add what the template does not request
+        kept[index], free = _exchanged(room, free, wanted, ends_s)
     asked = {name: 1 if name == "pods" else pod.requests[name] for name in resources}
     is_short = {name: (asked[name] > 0) & (free[name] < asked[name]) for name in resources}
     return [room._replace(ends_s=room.ends_s * _has_any(room, is_short)) for room in kept]

@@ -106,7 +106,8 @@ class Adapter:
         self._view_key = StateKey[Pod](f"{link.name}/pod")
         self._relative_key = StateKey[bool](f"{link.name}/relative")  # set if `pre_score` has read the feasible nodes
         self._filter = NodeFilter(plugin, link)
-        self._is_recorded = self.traits.skips_what_ifs and bool(link.watched)
+        # A user's plugin is asked again, because it may have been edited, and its other methods may need `pre_filter`.
+        self._is_recorded = self.traits.is_bundled and self.traits.skips_what_ifs
         self._recording = link.handle.cluster.attached(RecordedRejections)
         self._has_rejected_by_time = False
         self._has_refused_pods = False  # in `pre_filter`

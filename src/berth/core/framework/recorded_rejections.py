@@ -1,9 +1,9 @@
 """Passes the rejections of plugins between a scheduling cycle and its recording.
 
 A recording lacks the state and the watched objects of a `berth.v1` plugin, so a replay cannot ask such a plugin again.
-If the plugin skips what-ifs, its filter sees only the nodes as they are, and few results must be recorded. For example,
-DaemonSetRoom accepts the first three members of a gang on a node, and rejects the fourth. The recording says that the
-plugin has rejected this member on that node when the node had this load.
+If a bundled plugin skips what-ifs, its filter sees only the nodes as they are, and few results must be recorded. For
+example, DaemonSetRoom accepts the first three members of a gang on a node, and rejects the fourth. The recording says
+that the plugin has rejected this member on that node when the node had this load.
 """
 
 from collections.abc import Iterable
