@@ -64,7 +64,8 @@ def room_in_the_way(pod: Pod, nodes: Nodes, claims: Sequence[Claim]) -> list[Kep
         next_ends_s.append(ends_s[1])
     for index, ends_s in enumerate(next_ends_s):
         room = kept[index]
-        wanted = {**room.amounts, **room.daemon.requests}  # a LimitRange may add what the template does not request
+        # A LimitRange may add what the template does not request.
+        wanted: dict[str, Floats | int] = {**room.amounts, **room.daemon.requests}
         kept[index], free = _exchanged(room, free, wanted, ends_s)
     asked = {name: 1 if name == "pods" else pod.requests[name] for name in resources}
     is_short = {name: (asked[name] > 0) & (free[name] < asked[name]) for name in resources}
