@@ -46,10 +46,12 @@ class OptionalMembers:
         entry.only_needed = rival is not None
         if rival is None:
             return True
-        self._waiting.track(entry).yielded_to.setdefault(rival.uid, rival.attempts)
+        state = self._waiting.track(entry)
+        state.yielded_to.setdefault(rival.uid, rival.attempts)
         queue.activate([rival.info.pod])
         if any(leaf.missing for leaf in self._core.cluster.groups.leaves(entry.root)):
             return True
+        state.refused_after = entry.attempts
         self._put_back.append(entry)
         return False
 
@@ -82,6 +84,8 @@ class OptionalMembers:
         seen: set[Hashable] = set()
         for job in queue.sub_queues:
             if job.gated or job.info.pod.spec.node_name or queue.is_parked(job):
+                continue
+            if self._waiting.get(job).refused_after == job.attempts:  # or two gangs would yield to each other forever
                 continue
             tenant = quotas.queue_of(job.info.pod)
             key = tenant, job.info.spec_template, job.size if isinstance(job, GroupEntry) else 1
