@@ -64,8 +64,10 @@ def quota_excesses(world: SimulatedCluster, names: Sequence[Named], rejected_key
 
 def missing_classes(world: SimulatedCluster, names: Sequence[Named], objects: KnownObjects) -> dict[str, MissingPods]:
     """Explain, by title, each named workload whose new pods name a missing PriorityClass or RuntimeClass."""
+    if not world.not_created:
+        return {}
     causes = {}
-    for named in names if world.not_created else ():
+    for named in names:
         findings = (missing_class(each, objects, is_simulated=True) for each in refusals_of(world, [named]))
         if finding := next(filter(None, findings), None):
             causes[_title(named)] = rejected_by_admission(_title(named), finding)

@@ -56,7 +56,8 @@ def least_sizes(most: Sizes, is_enough: Callable[[Sizes], bool], guess: Sizes | 
 
         lowest = 1
         highest = sizes[index]
-        for size in (guess[index], guess[index] - 1) if guess else ():
+        likely_sizes = (guess[index], guess[index] - 1) if guess else ()
+        for size in likely_sizes:
             if lowest <= size < highest:
                 lowest, highest = (lowest, size) if is_enough_at(size) else (size + 1, highest)
         return _with_size(sizes, index, bisect_left(range(highest), True, lowest, key=is_enough_at))

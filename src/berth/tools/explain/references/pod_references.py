@@ -124,7 +124,9 @@ def device_classes(lookup: Lookup) -> Iterator[Reference]:
     pod = lookup.pod
     for name in islice(filter(None, claim_names(pod).values()), _MOST_READ):
         claim = lookup.cluster.device_claims.get(name, pod.metadata.namespace)
-        for request in claim.spec.devices.requests if claim and not claim.status.allocation else ():
+        if not claim or claim.status.allocation:
+            continue
+        for request in claim.spec.devices.requests:
             more = "every class in firstAvailable must exist, even if another has devices"
             for each in _classes_of(request):
                 subject = f'its claim "{name}" needs the DeviceClass "{each}", which'
