@@ -51,6 +51,7 @@ ELSEWHERE = (
     *("*/cel*.py", "*/slices.py", "*/capacity.py", "*/counted_volumes.py"),  # errors
     *("*/default_binder.py", "*/claim_binding.py", "*/pod_volumes.py", "*/hints.py", "contrib/load_*"),
     *("*_gangs.py", "*/gang_scheduling.py"),  # these reject whole groups, which have causes of their own
+    "contrib/daemon_set_room/reports.py",  # a metric, and events on DaemonSets
     "*/scheduling_gates.py",  # the pod's spec shows its gates, so no answer reads this reason
     *("*:*post_filter", "*:reserve", "*:pre_bind", "*:permit", "*:*score"),
 )
