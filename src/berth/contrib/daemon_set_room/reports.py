@@ -19,6 +19,7 @@ from berth.v1 import Api, ApiError
 _LOG = logging.getLogger(__name__)
 
 METRIC: Final = "berth_daemon_set_overdue_nodes"
+LABELS: Final = ("namespace", "daemonset")
 _EVENT_PERIOD_S: Final = 1800  # the API server deletes an event after an hour
 _NAME_PREFIX_LIMIT: Final = 200  # characters; with the suffix, an event's name stays within the limit of 253
 
@@ -26,7 +27,7 @@ _NAME_PREFIX_LIMIT: Final = 200  # characters; with the suffix, an event's name 
 @cache
 def _gauge() -> Gauge:
     """Create the metric on first use, because commands import this module before Berth collects plugins' metrics."""
-    return Gauge(METRIC, "Nodes that have lacked a DaemonSet's pod for at least keepFor.", ("namespace", "daemonset"))
+    return Gauge(METRIC, "Nodes that have lacked a DaemonSet's pod for at least keepFor.", LABELS)
 
 
 class Reports:
