@@ -23,3 +23,17 @@ def test_the_guaranteed_job_starts_and_no_optional_member_is_evicted(annotations
 def test_optional_members_do_not_wait_for_a_job_that_cannot_start():
     world = played(nodeSelector={HOSTNAME: "elsewhere"})
     assert (runs(world, "elastic"), runs(world, "next")) == (4, 0)
+
+
+def test_two_running_gangs_grow_to_their_guarantees_without_an_eviction():
+    gangs = workload("vision", "first", 7, minimum=1), workload("speech", "second", 7, minimum=1)
+    world = world_with(team("vision", 4), team("speech", 4))
+    for number, gang in enumerate(gangs):
+        node = gpu_node(f"n{number}", gpus=1)
+        world.apply(node)
+        world.apply(gang)
+        advance(world, 120)
+    before = evicted(world)
+    world.apply(gpu_node("new", gpus=6))
+    advance(world, 120)
+    assert (runs(world, "first"), runs(world, "second"), evicted(world)) == (4, 4, before)

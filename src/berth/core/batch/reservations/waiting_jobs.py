@@ -81,7 +81,6 @@ class WaitingJobState(msgspec.Struct, eq=False):
             its guarantee, and finds no victims.
         has_tried_to_relocate: an attempt has searched for pods to relocate, in vain.
         yielded_to: the jobs that the gang's optional members let go first, each with its number of attempts by then.
-        refused_after: the gang's number of attempts when all its pending members last had to let another job go first.
     """
 
     entry: QueueEntry
@@ -96,8 +95,7 @@ class WaitingJobState(msgspec.Struct, eq=False):
     evicts_again_at_s: float | None = None
     relocates_at_s: float = math.inf
     has_tried_to_relocate: bool = False
-    yielded_to: dict[PodUid, int] = {}
-    refused_after: int | None = None
+    yielded_to: dict[tuple[PodUid, int], int] = {}
 
 
 class WaitingJobs:

@@ -5,13 +5,15 @@ elastic gang needs 8 and could use 16, and another queue's guaranteed job needs 
 job would evict half of the gang in the same second.
 
 So a gang first places only its needed members. Its optional members wait until each guaranteed job that could start
-now has had one attempt.
+now has had one attempt. A running gang whose next member is guaranteed places that member, and does not wait. Two such
+gangs thus take turns until one reaches its guarantee, and never wait for each other.
 """
 
 from collections.abc import Callable, Hashable, Iterator
 from itertools import islice
 from typing import Final, Protocol
 
+from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.batch.quotas.quotas import TenantQueue, quotas_of
 from berth.core.batch.reservations.waiting_jobs import WaitingJobs
@@ -46,12 +48,12 @@ class OptionalMembers:
         entry.only_needed = rival is not None
         if rival is None:
             return True
-        state = self._waiting.track(entry)
-        state.yielded_to.setdefault(rival.uid, rival.attempts)
+        self._waiting.track(entry).yielded_to.setdefault(_turn_of(rival), rival.attempts)
         queue.activate([rival.info.pod])
         if any(leaf.missing for leaf in self._core.cluster.groups.leaves(entry.root)):
             return True
-        state.refused_after = entry.attempts
+        if self._is_guaranteed(entry):
+            return True
         self._put_back.append(entry)
         return False
 
@@ -73,7 +75,9 @@ class OptionalMembers:
             return None
         yielded_to = self._waiting.get(entry).yielded_to
         jobs = (
-            job for job in self._guaranteed_jobs(unit.queue) if yielded_to.get(job.uid, job.attempts) == job.attempts
+            job
+            for job in self._guaranteed_jobs(unit.queue)
+            if yielded_to.get(_turn_of(job), job.attempts) == job.attempts
         )
         return next((job for job in islice(jobs, _MOST_JOBS) if self._dry_runs().could_start(job.info.pod)), None)
 
@@ -85,12 +89,24 @@ class OptionalMembers:
         for job in queue.sub_queues:
             if job.gated or job.info.pod.spec.node_name or queue.is_parked(job):
                 continue
-            if self._waiting.get(job).refused_after == job.attempts:  # or two gangs would yield to each other forever
-                continue
             tenant = quotas.queue_of(job.info.pod)
-            key = tenant, job.info.spec_template, job.size if isinstance(job, GroupEntry) else 1
+            key = tenant, job.info.spec_template, _size_of(job)
             if tenant is None or tenant is own or key in seen:
                 continue
             seen.add(key)
-            if (unit := quotas.unit_of(queue.needed_pods(job))) and not quotas.borrows(unit):
+            if self._is_guaranteed(job):
                 yield job
+
+    def _is_guaranteed(self, job: QueueEntry) -> bool:
+        """Return True if the job's needed members, or a running gang's next member, would not borrow."""
+        unit = self._quotas.unit_of(self._core.queue.needed_pods(job))
+        return unit is not None and not self._quotas.borrows(unit)
+
+
+def _turn_of(job: QueueEntry) -> tuple[PodUid, int]:
+    """Identify a job with its number of pending pods, so that a gang that has placed a member gets another turn."""
+    return job.uid, _size_of(job)
+
+
+def _size_of(job: QueueEntry) -> int:
+    return job.size if isinstance(job, GroupEntry) else 1
