@@ -20,8 +20,12 @@ def full_node(*others, old=OLD, service_cpu="3700m"):
     )
 
 
-def roll_out(world, cpu="300m"):
-    world.update(a_daemon_set(cpu=cpu, generation=2))
+def a_class(name, value):
+    return {"kind": "PriorityClass", "apiVersion": "scheduling.k8s.io/v1", "metadata": {"name": name}, "value": value}
+
+
+def roll_out(world, cpu="300m", **spec):
+    world.update(a_daemon_set(cpu=cpu, generation=2, **spec))
     world.delete(OLD)
     world.advance(15)
 
@@ -45,11 +49,15 @@ def test_a_broken_daemon_set_does_not_cost_a_healthy_one_its_room(after_s):
     assert (num_started(world), successor(world)) == (0, "n1")
 
 
-def test_the_pending_pod_of_another_daemon_set_leaves_the_freed_room():
-    other = a_daemon_pod("n1", "other", cpu="100m", is_bound=False)
-    world = full_node(a_daemon_set("other", cpu="100m"), other)
+@pytest.mark.parametrize("priority", [0, 1000], ids=["with the default priority", "with the same high priority"])
+def test_the_pending_pod_of_another_daemon_set_leaves_the_freed_room(priority):
+    shared = a_class("shared", priority)
+    other = a_daemon_pod(
+        "n1", "other", cpu="100m", is_bound=False, priority=priority, spec={"preemption_policy": "Never"}
+    )
+    world = full_node(shared, a_daemon_set("other", cpu="100m", priorityClassName="shared"), other)
     world.advance(KEEP_S + 60)
-    roll_out(world)
+    roll_out(world, priorityClassName="shared")
     assert REASON in world.outcome(other).message
     assert successor(world) == "n1"
 
@@ -63,9 +71,8 @@ def test_two_daemon_sets_that_roll_out_together_do_not_block_each_other():
 
 
 def test_two_critical_daemon_sets_that_both_grow_do_not_wait_for_each_other():
-    critical = {"kind": "PriorityClass", "apiVersion": "scheduling.k8s.io/v1", "metadata": {"name": "critical"}}
     other = a_daemon_pod("n1", "other", cpu="200m", status=LONG_AGO)
-    world = full_node(critical | {"value": 1000}, a_daemon_set("other", cpu="200m"), other, service_cpu="3500m")
+    world = full_node(a_class("critical", 1000), a_daemon_set("other", cpu="200m"), other, service_cpu="3500m")
     for name, cpu in (("agent", "400m"), ("other", "300m")):
         world.update(a_daemon_set(name, cpu=cpu, generation=2, priorityClassName="critical"))
     world.delete(OLD, other)

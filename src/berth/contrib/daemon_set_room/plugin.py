@@ -14,6 +14,7 @@ The CPU time that the plugin adds to each pod grows with the number of DaemonSet
 
 import asyncio
 import math
+from collections.abc import Collection, Sequence
 from contextlib import closing
 from hashlib import blake2b
 from typing import Final
@@ -178,15 +179,29 @@ class DaemonSetRoom(Plugin):
         priority = pod.spec.priority or 0
         claims = [self._claim(row, waits) for row in waits.running]
         if owners := {owner.name for owner in pod.metadata.owner_references if owner.kind == "DaemonSet"}:
-            # Only freed room has one owner. If DaemonSets left any other room to each other, none would get it.
-            own = {(pod.metadata.namespace, name) for name in owners}
-            others = (each for each in claims if (each.daemon.namespace, each.daemon.name) not in own)
-            claims = [each._replace(ends_s=np.zeros_like(each.ends_s)) for each in others if each.handover_ends_s.any()]
-            # A rejected pod does not preempt, so equal DaemonSets that could preempt must not wait for each other.
-            if priority > self._default_priority():
-                claims = [each for each in claims if self._priority(each.daemon) != priority]
+            claims = self._freed_by_others(pod, owners, claims)
         claims.sort(key=lambda claim: -self._priority(claim.daemon))
         return [claim for claim in claims if self._priority(claim.daemon) >= priority]
+
+    def _freed_by_others(self, pod: Pod, owners: Collection[str], claims: Sequence[Claim]) -> list[Claim]:
+        """Return the claims that a pod of the DaemonSets *owners* must respect.
+
+        Only freed room has one owner. If DaemonSets left any other room to each other, none would get it. A rejected
+        pod does not preempt, so two equal DaemonSets that could preempt do not wait for each other's freed room either.
+        """
+        priority = pod.spec.priority or 0
+        own_keys = {(pod.metadata.namespace, name) for name in owners}
+        own = [each for each in claims if (each.daemon.namespace, each.daemon.name) in own_keys]
+        others = [each for each in claims if (each.daemon.namespace, each.daemon.name) not in own_keys]
+        has_freed_room = np.any([each.handover_ends_s > 0 for each in own], axis=0)
+        respected = []
+        for claim in others:
+            ends_s = claim.handover_ends_s
+            if self._priority(claim.daemon) == priority > self._default_priority():
+                ends_s = np.where(has_freed_room, 0.0, ends_s)
+            if ends_s.any():
+                respected.append(claim._replace(ends_s=np.zeros_like(ends_s), handover_ends_s=ends_s))
+        return respected
 
     def _claim(self, row: int, waits: Waits) -> Claim:
         ends_s = waits.running[row]
