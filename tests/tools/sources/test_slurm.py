@@ -84,6 +84,11 @@ def test_an_export_may_have_ordinary_units(read, elapsed, memory, run_s, mib):
     assert job == ("default", 1, run_s, {"cpu": "2000m", "memory": f"{mib}Mi"})
 
 
+def test_a_point_may_group_digits_in_an_export_with_semicolons(read):
+    with pytest.raises(InputError, match=r"86\.400"):
+        read(EXPORT.replace(",", ";").format("86.400 s", "16 GB"))
+
+
 @pytest.mark.parametrize(
     ("elapsed", "memory", "message"),
     [

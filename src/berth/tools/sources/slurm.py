@@ -69,16 +69,23 @@ def read_sacct(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES)
     See `requested_columns` for *requested*.
     """
     text, notes = decoded(data, name)
-    table = sacct_table([(line, f"{name}:{line}", cells) for line, cells in _records(text, name)], name, requested)
+    records = [(line, f"{name}:{line}", cells) for line, cells in _records(text, name)]
+    is_from_spreadsheet = _separator(text.lstrip().partition("\n")[0]) == ";"
+    table = sacct_table(records, name, requested, may_group_digits=is_from_spreadsheet)
     return table._replace(notes=(*notes, *table.notes))
 
 
-def sacct_table(records: Sequence[_Record], name: str, requested: Mapping[str, str]) -> Table:
-    """Convert the *records* of the file *name*, the first of which is the header. Raises `InputError`."""
+def sacct_table(
+    records: Sequence[_Record], name: str, requested: Mapping[str, str], *, may_group_digits: bool = False
+) -> Table:
+    """Convert the *records* of the file *name*, the first of which is the header. Raises `InputError`.
+
+    As in sacct, the point in ``1.500s`` is decimal. With *may_group_digits*, other cells have to show that.
+    """
     (header_line, header_place, titles), *body = records
     columns = _columns(titles, requested, header_place)
     cells, shape_errors = _cells_by_line(body, titles, columns)
-    jobs, job_errors = _jobs_by_line(cells)
+    jobs, job_errors = _jobs_by_line(cells, ";" if may_group_digits else ",")
     used = {each.number for each in columns.values()}
     unknown = [title for number, title in enumerate(titles, 1) if title and number not in used]
     note = f"{name} lacks whole JobIDs, so steps are told from jobs by names and times. To be sure, run {_COMMAND}"
@@ -125,12 +132,12 @@ def _cells_by_line(
     return rows, errors
 
 
-def _jobs_by_line(rows: _Rows) -> tuple[_Rows, list[InputError]]:
+def _jobs_by_line(rows: _Rows, separator: str) -> tuple[_Rows, list[InputError]]:
     """Convert the *rows* that are jobs. Return them, and the errors of the invalid ones, which are skipped."""
     jobs = {}
     errors = []
     amounts = (row[meaning] for row in rows.values() for meaning in ("run time", "memory") if meaning in row)
-    values = TableValues(amounts, separator=",")  # for amounts with ordinary units; as in sacct, a point is decimal
+    values = TableValues(amounts, separator)  # for amounts with ordinary units
     for line in _lines_of_jobs(rows):
         try:
             jobs[line] = _job(rows[line], values)
@@ -190,6 +197,10 @@ def is_sacct(data: bytes) -> bool:
     return bool(titles & _JOB_TITLES and titles & _RESOURCE_TITLES) and _ORDINARY.isdisjoint(" ".join(titles).split())
 
 
+def _separator(header: str) -> str:
+    return max("|\t;,", key=header.count)
+
+
 def _records(table: str, name: str) -> Iterator[tuple[int, list[str]]]:
     lines = [(number, text) for number, text in enumerate(table.splitlines(), 1) if text.strip()]
     if not lines:
@@ -198,7 +209,7 @@ def _records(table: str, name: str) -> Iterator[tuple[int, list[str]]]:
         spans = [each.span() for each in re.finditer("-+", lines[1][1])]
         yield from ((line, [text[a:b].strip() for a, b in spans]) for line, text in lines if text != lines[1][1])
         return
-    separator = max("|\t;,", key=lines[0][1].count)
+    separator = _separator(lines[0][1])
     is_unquoted = separator == "|" and '"' not in lines[0][1]  # sacct itself never quotes, so a quote is text
     for line, text in lines:
         is_plain = is_unquoted and text.count(separator) == lines[0][1].count(separator)
