@@ -69,6 +69,29 @@ def test_a_plugin_quotes_the_dates_of_an_annotation_and_of_its_arguments(tmp_pat
     assert f"in repair from {since} until {until}" in printed(f"{files} -o json")
 
 
+FREEZE = """
+from berth.v1 import Plugin, not_before
+
+NOON_S = 1772452800  # on 2 March 2026
+
+
+class Freeze(Plugin):
+    def filter(self, pod, node):
+        return not_before(NOON_S, "node(s) are frozen") if self.now() < NOON_S else None
+"""
+
+
+def test_a_plugin_sees_the_dates_of_the_jobs(tmp_path):
+    profile = {"plugins": {"multiPoint": {"enabled": [{"name": "Freeze"}]}}}
+    (tmp_path / "freeze.py").write_text(FREEZE)
+    (tmp_path / "config.json").write_text(json.dumps(a_document(profiles=[profile])))
+    (tmp_path / "node.json").write_text(json.dumps(manifest_of(a_node("n"))))
+    (tmp_path / "jobs.csv").write_text("name,arrival,duration,cpu\ntrain,2026-03-02 08:00,1h,1\n")
+    files = f"{tmp_path}/node.json {tmp_path}/jobs.csv --config {tmp_path}/config.json --plugin-dir {tmp_path}"
+    assert "not before 2026-03-02T12:00:00Z" in printed(f"{files} --until 1h")
+    assert "After 5h, all jobs have finished" in printed(files)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("output", ["wide", "json"])
 def test_the_busy_example_has_its_own_dates_and_reserved_gpus(output):

@@ -1,8 +1,8 @@
 """Converts the times in a simulation's messages from its own clock to the time of the user's jobs.
 
-The clock starts at the newest timestamp of the cluster, or on an arbitrary day if the cluster has none. A table's first
-job arrives at that moment, whatever its date. So the scheduler may report a reservation "since 2026-01-01T04:40:00Z"
-for jobs that begin on 2 March at 08:00, which is 12:40 on that day.
+The clock starts at the newest timestamp of the cluster. A table's first job arrives at that moment, whatever its date.
+With a cluster of 1 June at 00:00 and jobs that begin on 2 March at 08:00, the scheduler may thus report a reservation
+"since 2026-06-01T04:40:00Z", which is 12:40 on 2 March. If no source has a date, the clock starts on an arbitrary day.
 """
 
 import re

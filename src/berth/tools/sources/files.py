@@ -139,8 +139,12 @@ def _events_of(sources: Sequence[Snapshot]) -> list[JsonObject]:
 
 
 def _time_of_newest(sources: Sequence[Snapshot]) -> float:
-    """Return the Unix time of the newest source. A source without timestamps has the default time, and is ignored."""
-    return max((each.now_s for each in sources if each.now_s != DEFAULT_NOW_S), default=DEFAULT_NOW_S)
+    """Return the Unix time of the newest source. A source without timestamps has the default time, and is ignored.
+
+    If all are ignored, the first date of a table counts, so that a plugin's clock shows the dates of the jobs.
+    """
+    first_job_s = min((int(each.begins_s) for each in sources if each.begins_s is not None), default=DEFAULT_NOW_S)
+    return max((each.now_s for each in sources if each.now_s != DEFAULT_NOW_S), default=first_job_s)
 
 
 def _metrics_of(sources: Sequence[Snapshot]) -> PodMetrics:
