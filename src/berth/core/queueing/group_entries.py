@@ -52,7 +52,8 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         is_admitted: the group has enough members for an attempt. This is unrelated to quotas.
         has_changed: the members or specs have changed since the last attempt.
         goes_whole: the next attempt must place the gang in a single scheduling cycle, and not in chunks.
-        only_needed: the next attempt places no member beyond the gang's minimum.
+        only_needed: the next attempt places no member beyond the gang's minimum, or beyond *num_guaranteed*.
+        num_guaranteed: how many more members each group of a running gang may place without borrowing.
         has_advanced: the current attempt has placed a member that has no earlier failure, such as a failed binding.
         has_yielded: the group has already let a rate-limited group go first, which it does once per attempt.
         has_idle_report: the task that publishes the group's status is idle, and must be notified if no member is left.
@@ -80,6 +81,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     has_changed: bool = False
     goes_whole: bool = False
     only_needed: bool = False
+    num_guaranteed: int = 0
     has_advanced: bool = False
     has_yielded: bool = False
     has_idle_report: bool = False

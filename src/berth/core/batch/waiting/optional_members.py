@@ -5,11 +5,12 @@ elastic gang needs 8 and could use 16, and another queue's guaranteed job needs 
 job would evict half of the gang in the same second.
 
 So a gang first places only its needed members. Its optional members wait until each guaranteed job that could start
-now has had one attempt. A running gang whose next member is guaranteed places that member, and does not wait. Two such
-gangs thus take turns until one reaches its guarantee, and never wait for each other.
+now has had one attempt. A running gang still places the members that its queue's guarantee covers, so two such gangs
+never wait for each other.
 """
 
-from collections.abc import Callable, Hashable, Iterator
+from bisect import bisect_left
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import islice
 from typing import Final, Protocol
 
@@ -17,6 +18,8 @@ from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.batch.quotas.quotas import TenantQueue, quotas_of
 from berth.core.batch.reservations.waiting_jobs import WaitingJobs
+from berth.core.cluster.jobs.needed_members import needed_members
+from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.scheduling.core_state import CoreState
@@ -46,13 +49,15 @@ class OptionalMembers:
         queue = self._core.queue
         rival = self._rival_of(entry)
         entry.only_needed = rival is not None
+        entry.num_guaranteed = 0
         if rival is None:
             return True
         self._waiting.track(entry).yielded_to.setdefault(_turn_of(rival), rival.attempts)
         queue.activate([rival.info.pod])
         if any(leaf.missing for leaf in self._core.cluster.groups.leaves(entry.root)):
             return True
-        if self._is_guaranteed(entry):
+        entry.num_guaranteed = self._num_guaranteed(entry)
+        if entry.num_guaranteed:
             return True
         self._put_back.append(entry)
         return False
@@ -94,12 +99,20 @@ class OptionalMembers:
             if tenant is None or tenant is own or key in seen:
                 continue
             seen.add(key)
-            if self._is_guaranteed(job):
+            if self._is_guaranteed(queue.needed_pods(job)):
                 yield job
 
-    def _is_guaranteed(self, job: QueueEntry) -> bool:
-        """Return True if the job's needed members, or a running gang's next member, would not borrow."""
-        unit = self._quotas.unit_of(self._core.queue.needed_pods(job))
+    def _num_guaranteed(self, entry: GroupEntry) -> int:
+        """Return how many pending members each group of a running gang can add without borrowing."""
+        by_group = self._core.queue.groups.members_by_group(entry).items()
+
+        def would_borrow(count: int) -> bool:
+            return not self._is_guaranteed([pod for each in by_group for pod in needed_members(*each, count)])
+
+        return bisect_left(range(1, entry.size + 1), True, key=would_borrow)
+
+    def _is_guaranteed(self, pods: Sequence[PodInfo]) -> bool:
+        unit = self._quotas.unit_of(pods)
         return unit is not None and not self._quotas.borrows(unit)
 
 

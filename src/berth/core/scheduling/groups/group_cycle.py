@@ -194,7 +194,7 @@ def _trim_for_reservations(core: CoreState, entry: GroupEntry, leaves: list[Leaf
     Optional members are those beyond a group's minimum, and later attempts schedule them. They are dropped in three
     cases:
 
-    - A guaranteed job of another queue must get its attempt first. Nominated members stay.
+    - A guaranteed job of another queue must get its attempt first. Nominated and guaranteed members stay.
     - The gang may use nodes that are reserved for another job, and it is nominated, restarting or partially bound.
       Nominated members stay in this case.
     - All members together would use quota that is reserved for another job.
@@ -202,8 +202,12 @@ def _trim_for_reservations(core: CoreState, entry: GroupEntry, leaves: list[Leaf
     nominated = {member.uid for member in entry.members if core.cluster.nominations.node_of(member.uid)}
     may_use_others = any(each.members and each.owner != entry.key for each in core.queue.reservations.opened)
     has_begun = nominated or any(leaf.group.is_restarting or leaf.group.is_partially_bound for leaf in leaves)
-    if entry.only_needed or (may_use_others and has_begun):
+    if may_use_others and has_begun:
         return [leaf.with_needed_members(nominated) for leaf in leaves]
+    if entry.only_needed:
+        leaves = [leaf.with_needed_members(nominated, entry.num_guaranteed) for leaf in leaves]
+        if not entry.num_guaranteed:
+            return leaves
     plugin = core.profiles.by_name[entry.profile].quota_plugin
     if plugin is None or not plugin.takes_reserved_quota([member for leaf in leaves for member in leaf.members]):
         return leaves

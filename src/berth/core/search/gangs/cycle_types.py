@@ -60,16 +60,16 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
     def missing(self) -> int:
         return max(0, self.min_count - self.scheduled)
 
-    def with_needed_members(self, chosen: Collection[PodUid] = ()) -> Leaf:
+    def with_needed_members(self, chosen: Collection[PodUid] = (), at_least: int = 0) -> Leaf:
         """Return a copy of this PodGroup's search input, with its pending members cut down to those that it needs.
 
         If the *chosen* pods suffice for the group's minimum, they are kept, along with the pods that complete their
-        subgroups and any required subgroups. Otherwise `needed_members` selects the pods.
+        subgroups and any required subgroups. Otherwise `needed_members` selects the pods, and *at_least* so many.
         """
         members = [member for member in self.members if member.uid in chosen]
         if members and len(members) >= self.missing:
             return replace(self, members=with_whole_segments(self.group, self.members, members))
-        return replace(self, members=needed_members(self.group, self.members, self.missing))
+        return replace(self, members=needed_members(self.group, self.members, max(self.missing, at_least)))
 
 
 class Assignment(msgspec.Struct, frozen=True, eq=False):
