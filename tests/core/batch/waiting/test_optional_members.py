@@ -2,6 +2,10 @@
 
 import pytest
 from testkit.scattered_pods import HOSTNAME, advance, evicted, gpu_node, runs, team, workload, world_with
+from testkit.stories import player
+from testkit.stories.story import GPU, Features, Job, Node, Queue, Rest, Story
+
+from berth.core.messages.instructions import RecordEvent
 
 
 def played(annotations=None, **next_pod):
@@ -26,14 +30,13 @@ def test_optional_members_do_not_wait_for_a_job_that_cannot_start():
 
 
 def test_two_running_gangs_grow_to_their_guarantees_without_an_eviction():
-    gangs = workload("vision", "first", 7, minimum=1), workload("speech", "second", 7, minimum=1)
-    world = world_with(team("vision", 4), team("speech", 4))
-    for number, gang in enumerate(gangs):
-        node = gpu_node(f"n{number}", gpus=1)
-        world.apply(node)
-        world.apply(gang)
-        advance(world, 120)
-    before = evicted(world)
-    world.apply(gpu_node("new", gpus=6))
-    advance(world, 120)
-    assert (runs(world, "first"), runs(world, "second"), evicted(world)) == (4, 4, before)
+    three = {GPU: 3}
+    first, second = (Job(name, name, {GPU: 1}, size=7, spare=6) for name in ("first", "second"))
+    steps = (
+        *(Queue("first", three, {GPU: 1}), Queue("second", three)),
+        *(Node("n0", {GPU: 1}), first, Rest(), Node("n1", {GPU: 2}), second, Rest()),
+        *(Queue("first", three, {GPU: 20}), Rest(), Node("n2", three), Rest()),
+    )
+    result = player.played(Story(Features(quotas="Volcano", gangs="volcano"), steps))
+    reasons = [event.reason for _, event in result.trace if isinstance(event, RecordEvent)]
+    assert (len(result.binding_requests), reasons.count("Preempted")) == (6, 0)
