@@ -12,18 +12,10 @@ from pathlib import Path
 from e2e import earlier, gobuild, helm, image
 from e2e.controlplane import build as controlplane
 from e2e.nodes import build as nodes
+from testkit.programs import require
 
 MODEL_EXAMPLE = "examples/plugins/slowdown"
 MODEL_IMAGE = "berth-slowdown:1"  # as in its values
-DEBIAN_PACKAGES = {"dockerd": "docker.io", "ip": "iproute2", "pgrep": "procps"}
-"""The packages whose names differ from those of their programs."""
-
-
-def require(*programs: str) -> None:
-    """End with the command that installs *programs*, if one is missing."""
-    missing = " ".join(DEBIAN_PACKAGES.get(name, name) for name in programs if not shutil.which(name))
-    if missing:
-        sys.exit(f"Some programs are missing. On Debian, run: apt-get install --no-install-recommends {missing}")
 
 
 def scripts_for(cluster: str, shell: bool) -> list[str]:

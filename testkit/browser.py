@@ -4,7 +4,6 @@ Playwright's own browsers are not needed: `CHROMIUM`, or else the PATH, names th
 """
 
 import os
-import shutil
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager, redirect_stdout
 from importlib import import_module
@@ -14,6 +13,7 @@ from typing import Any
 
 import pytest
 from playwright.async_api import Browser, Page, async_playwright, expect
+from testkit import programs
 from testkit.live.scene import Scene
 from testkit.servers.clusters import EmbeddedCluster
 from testkit.servers.controlplane import free_ports
@@ -22,7 +22,6 @@ from berth.api.json_objects import JsonObject
 from berth.cli.commands.ui import UiServer
 from berth.cli.flags.parsers.ui import ui_parser
 
-_NAMES = ("chromium", "chromium-browser", "google-chrome")
 _OFFLINE = (
     "--disable-gpu",
     "--disable-quic",
@@ -39,7 +38,7 @@ _PATIENCE_MS = 60_000
 @asynccontextmanager
 async def chromium() -> AsyncIterator[Browser]:
     """Without the program, the test is skipped. In CI, it fails."""
-    program = os.environ.get("CHROMIUM") or next(filter(None, map(shutil.which, _NAMES)), None)
+    program = programs.browser()
     if program is None:
         end = pytest.fail if os.environ.get("CI") else pytest.skip
         end("no chromium on the PATH: install it, or set CHROMIUM")

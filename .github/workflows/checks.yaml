@@ -19,7 +19,7 @@ jobs:
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with: {python-version-file: .python-version}
       # The Go programs. Each has a stamp of its sources, so an older cache is safe: what has changed is built again.
-      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      - uses: actions/cache@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: ~/.cache/berth
           key: go-${{ matrix.part }}-${{ hashFiles('e2e/**/*.go', 'e2e/**/*.mod', 'e2e/**/*.sum', 'e2e/**/*build.py') }}

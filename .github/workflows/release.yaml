@@ -7,10 +7,26 @@ jobs:
   checks:
     uses: ./.github/workflows/checks.yaml
     permissions: {contents: read}
-  release:
-    needs: checks
+  # A tag uses no cache, so each part compiles its Go programs. Together they could exceed the time limit of a job.
+  release-check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 270
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, kubernetes, integrations, decisions]
+    permissions: {contents: read}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: {persist-credentials: false, fetch-depth: 0}
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with: {python-version-file: .python-version}
+      - run: python -m hack.release.prerequisites --install && echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
+      - run: make release-check PART=${{ matrix.part }}
+  release:
+    needs: [checks, release-check]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
     permissions:
       contents: write # the release page and its files
       packages: write # the image and the chart
@@ -22,9 +38,9 @@ jobs:
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with: {python-version-file: .python-version}
       - uses: docker/setup-qemu-action@1f40c72289eff860ee54a304f1438e3cff362e0a # v4.3.0
-      - run: buildah --version # before the long checks, because `make publish` needs it
+      - run: python -m hack.release.prerequisites --install && echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
       # Each processor gets a build of its own, which Docker's default builder can do.
-      - run: make release-check REGISTRY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" PLATFORM="linux/amd64 linux/arm64"
+      - run: make release-check PART=artifacts REGISTRY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" PLATFORM="linux/amd64 linux/arm64"
       - uses: docker/login-action@dbcb813823bdd20940b903addbd779551569679f # v4.6.0
         with:
           registry: ghcr.io

@@ -1,5 +1,6 @@
 """Checks that this commit can be released: ``make release-check``. Prints all checks, also those that it skips."""
 
+import argparse
 import json
 import subprocess
 import sys
@@ -9,6 +10,7 @@ from pathlib import Path
 from e2e import earlier
 from e2e.image import ROOT, version
 from hack.release.build import notes
+from hack.release.steps import PARTS, run_steps
 
 TOOLS = Path(sys.executable).parent
 TESTS = ("tests/hack/release", "tests/charts")
@@ -71,7 +73,7 @@ CHECKS: tuple[Callable[[], str], ...] = (changes, tag, changelog, versions, advi
 """Each returns what is wrong; its docstring says what is right."""
 
 
-def main() -> None:
+def passes_quick_checks() -> bool:
     failed = False
     for check in CHECKS:
         try:
@@ -81,7 +83,17 @@ def main() -> None:
             continue
         failed |= bool(fault)
         print(f"FAILED   {check.__doc__}\n{fault}" if fault else f"ok       {check.__doc__}")
-    sys.exit(failed)
+    return not failed
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--part", choices=PARTS, help="run only the long steps of this part")
+    part = parser.parse_args().part
+    if not passes_quick_checks():
+        sys.exit(1)
+    steps = PARTS[part] if part else [step for each in PARTS.values() for step in each]
+    run_steps(steps, ROOT / "build" / "release-check" / git("rev-parse", "HEAD"))
 
 
 if __name__ == "__main__":

@@ -80,7 +80,8 @@ def test_a_tag_publishes_only_after_all_checks() -> None:
     assert jobs["checks"]["uses"] == "./.github/workflows/checks.yaml"
     assert {name: job.get("needs") for name, job in jobs.items()} == {
         "checks": None,
-        "release": "checks",
+        "release-check": None,
+        "release": ["checks", "release-check"],
         "package-index": "release",
     }
     commands = [step["run"].split()[:3] for step in jobs["release"]["steps"] if step.get("run", "").startswith("make")]
