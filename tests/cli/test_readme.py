@@ -67,12 +67,3 @@ def test_the_examples_of_the_readme_print_what_it_shows(command, shown):
 
 def test_the_plugin_of_the_readme_is_the_tested_example():
     assert (ROOT / "examples/plugins/batch_on_spot/batch_on_spot.py").read_text("utf-8") in README
-
-
-def test_the_claim_for_shadow_matches_the_measured_table():
-    page = (ROOT / "docs/tools/shadow.md").read_text("utf-8")
-    table = page.split("\n| Difference in kube-scheduler |")[1].split("\n\n")[0]
-    _, _, _nothing, *rows = (line.split("|") for line in table.splitlines())
-    on_50, on_300 = (sum(row[column].strip() == "3" for row in rows) for column in (3, 5))
-    assert on_50 == len(rows)
-    assert re.search(rf"Of {len(rows)} planted differences, it \S+ all on 50 nodes, and {on_300} on 300\.", README)

@@ -108,7 +108,7 @@ def test_the_example_of_two_teams(checkout, monkeypatch):
 
 
 def test_the_examples_of_the_readme():
-    examples = list(steps(between("../README.md", "## Why use it", "## Design and speed")))
+    examples = list(steps(between("../README.md", "## Try it", "## Write a plugin")))
     assert len(examples) == 2
     for words, shown in examples:
         assert matches(shown, subprocess.check_output(words, text=True))

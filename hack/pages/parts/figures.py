@@ -1,8 +1,10 @@
 """The parts that state measured figures. They are made from the results file of ``make bench``."""
 
+import re
+
 from hack.bench import results
 from hack.bench.results import BERTH, UPSTREAM, MeasuredScene
-from hack.pages.parts.markdown import table
+from hack.pages.parts.markdown import DOCS, table
 
 RATE = "pods_per_s_with_events"
 CPU = "cpu_ms_per_pod_with_events"
@@ -13,21 +15,20 @@ COSTS = {"start_s": "takes longer to start", "start_cpu_s": "needs more CPU to s
 def headline() -> str:
     """The main results, for the README."""
     run = results.read()
-    scenes = run.measured()
-    large = [scene for scene in scenes.values() if scene.nodes == max(each.nodes for each in scenes.values())]
-    costs = [scene.ratio(CPU) for scene in large]
-    ceilings = [float(scene.pods_per_s) for scene in run.ceilings.values() if scene.nodes == large[0].nodes]
-    ceiling = ""
-    if ceilings:
-        ceiling = (
-            f" On {_count(large[0].nodes)} nodes, Berth's maximum rate is {_span(ceilings, '.0f')} pods a second, "
-            "against a fake API server that responds at once. With a real API server, the rate is lower."
-        )
+    passed = re.findall(r"\d+ of \d+", (DOCS / "about" / "conformance.md").read_text("utf-8"))[0]
+    rows = [("[Kubernetes' end-to-end tests of scheduling](docs/about/conformance.md)", f"**{passed}** pass")]
+    if burst := run.measured().get("basic"):
+        nodes = f"{_count(burst.nodes)} nodes"
+        costs = [scene.ratio(CPU) for scene in run.measured().values() if scene.nodes == burst.nodes]
+        ours, theirs = (burst.median(name, RATE) for name in (BERTH, UPSTREAM))
+        rows.append((f"Bursts of pods on {nodes}", f"**{_span(costs, '.0%')}** of kube-scheduler's CPU time"))
+        rows.append((f"One Deployment on {nodes}", f"**{ours:.0f}** pods a second, and kube-scheduler {theirs:.0f}"))
+    if lone := run.measured(has_arrivals=True).get("lone"):
+        rows.append((f"Single pods on {lone.nodes} nodes", f"{lone.ratio(CPU):.1f} times kube-scheduler's CPU time"))
     return (
-        f"On {_count(large[0].nodes)} nodes, Berth {run.berth_version} needs "
-        f"**{_span(costs, '.0%')} of kube-scheduler's CPU time** per pod, depending on the workload. "
-        f"The benchmark ran on {run.hardware}, shared with a real API server.\n\n"
-        f"Berth uses one thread, so kube-scheduler may be faster with many cores.{ceiling}"
+        f"{table(('Test', 'Result'), *rows)}\n\n"
+        f"[`make bench`](docs/about/benchmarks.md) measured Berth {run.berth_version} without gangs or quotas, "
+        f"on {run.hardware}, shared with a real API server."
     )
 
 

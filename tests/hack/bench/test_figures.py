@@ -60,14 +60,10 @@ def test_the_text_counts_the_events_and_names_losses_and_variation(monkeypatch):
     run = a_run("basic")
     run.scenes["basic"].rounds = [a_round(150.0), a_round(400.0), a_round(190.0)]
     monkeypatch.setattr(results, "read", lambda: run)
-    assert parts.headline().startswith("On 5000 nodes, Berth 1.2.3 needs ")
+    assert "| **190** pods a second, and kube-scheduler 100 |" in parts.headline()
+    assert "| **25%** of kube-scheduler's CPU time |" in parts.headline()
     assert parts.bench_losses().splitlines()[0] == "- Berth takes longer to start in every scene."
     assert "ranged from 1.50 to 4.00 in *basic*." in parts.bench_variation()
-
-
-def test_the_headline_says_that_the_maximum_rate_is_against_a_fake_server():
-    (sentence,) = (each for each in parts.headline().split(". ") if "pods a second" in each)
-    assert "fake API server" in sentence
 
 
 @pytest.mark.slow
