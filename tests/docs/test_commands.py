@@ -1,8 +1,8 @@
-"""The manual has every command and flag, and the commands of the guides in docs/ask work as written."""
+"""The manual has every command, the help has every flag, and the commands of the guides work as written."""
 
 import re
 import shlex
-from argparse import SUPPRESS
+from argparse import _SubParsersAction
 
 import pytest
 from hack.pages.parts.commands import PARSERS
@@ -16,15 +16,18 @@ GUIDE_PAGES = sorted(page for folder in ("tools", "troubleshooting") for page in
 GUIDES = "\n".join(page.read_text("utf-8") for page in GUIDE_PAGES)
 
 
-def test_every_command_has_a_section():
-    assert sorted(re.findall(r"^## berth (\S+)$", REFERENCE, re.MULTILINE)) == sorted(COMMANDS)
+def test_every_command_is_listed():
+    assert set(re.findall(r"^(?:## |- `)berth ([\w-]+)", REFERENCE, re.MULTILINE)) == set(COMMANDS)
 
 
-def test_every_flag_of_the_help_is_named():
-    flags = {f"--{name}" for name in FLAGS}
-    shown = (action for make in PARSERS.values() for action in make()._actions if action.help != SUPPRESS)
-    flags.update(word for action in shown for word in action.option_strings if "=" not in word)
-    assert flags - set(re.findall(r"(?<=[`/])-[\w-]+", REFERENCE)) == {"-h"}
+def test_the_help_describes_every_flag():
+    """The manual refers to the help, and lists few flags itself."""
+    parsers = [make() for make in PARSERS.values()]
+    nested = [action for parser in parsers for action in parser._actions if isinstance(action, _SubParsersAction)]
+    parsers += [parser for action in nested for parser in action.choices.values()]
+    helps = {(parser.prog, *action.option_strings): action.help for parser in parsers for action in parser._actions}
+    helps |= {("berth run", name): flag.help for name, flag in FLAGS.items()}
+    assert [(command, names) for (command, *names), text in helps.items() if names and not text] == []
 
 
 @pytest.mark.sampled(all_in_ci=True)

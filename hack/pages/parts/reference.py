@@ -40,15 +40,11 @@ Struct = type[msgspec.Struct]
 
 
 def configuration() -> str:
-    """The top of the file, and the objects in it that kube-scheduler lacks or treats otherwise."""
+    """The top of the file, and the object in it that kube-scheduler treats otherwise."""
     in_use = _in_use()
-    own = types.KubeSchedulerConfiguration(held_room=types.HeldRoomSettings(), autoscaler=types.AutoscalerSettings())
-    encoded = encode_config(own)
     defaults: dict[Struct, list[dict[str, Any]]] = {
         types.KubeSchedulerConfiguration: in_use,
         types.ClientConnection: [each["clientConnection"] for each in in_use],
-        types.HeldRoomSettings: [encoded["heldRoom"]] * len(in_use),
-        types.AutoscalerSettings: [encoded["autoscaler"]] * len(in_use),
     }
     return "\n\n".join(_section(kind, each) for kind, each in defaults.items())
 
@@ -105,7 +101,7 @@ def _type(hint: Any) -> str:
 
 
 def _default(values: list[Any]) -> str:
-    """The default, or that of each version if they differ. Nothing for objects, which have tables of their own."""
+    """The default, or that of each version if they differ. Nothing for objects."""
     texts = ["" if isinstance(value, dict) else _value(value) for value in values]
     return _changes(texts) if any(texts) else ""
 
@@ -256,11 +252,4 @@ def alerts() -> str:
     return table(("alert", "severity", "meaning"), *rows)
 
 
-def values() -> str:
-    """The paragraphs of the chart's values, each below the names that it sets."""
-    paragraphs = re.split(r"\n\n(?=\S)", (CHART / "values.yaml").read_text("utf-8").strip())
-    titles = (", ".join(re.findall(r"^(\w+):", each, re.MULTILINE)) for each in paragraphs)
-    return "\n\n".join(f"## {title}\n\n``` yaml\n{text}\n```" for title, text in zip(titles, paragraphs, strict=True))
-
-
-PARTS = (values, configuration, arguments, rights, versions, gates, metrics, alerts)
+PARTS = (configuration, arguments, rights, versions, gates, metrics, alerts)

@@ -9,6 +9,9 @@ The loss is a weighted mean over the shapes of the running and pending pods. A s
 and if the cluster has fewer usable devices for it. Only caches persist between cycles, so a replay gives the same
 scores.
 
+The plugin chooses the node, and not the device. It ignores devices that several nodes share, constraints between
+devices, and every alternative of a request except the first.
+
 Source of the idea: Weng et al., "Beware of Fragmentation", USENIX ATC 2023.
 """
 

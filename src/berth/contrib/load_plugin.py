@@ -1,4 +1,8 @@
-"""`LoadPlugin`: the base of plugins that score by measured load. It polls beside the scheduling cycles."""
+"""`LoadPlugin`: the base of plugins that score by measured load. It polls beside the scheduling cycles.
+
+A node without a measurement gets the mean score of the other nodes. Unlike the plugins of scheduler-plugins, these
+plugins do not serve the load on port 2020.
+"""
 
 import asyncio
 import logging

@@ -2,6 +2,9 @@
 
 It evicts like DefaultPreemption, and has the same messages. If a pod's PriorityClass is gone, that pod is spared, while
 the original gives up the whole node.
+
+A class with an annotation that is not an integer protects no pod, and is logged. The end of a protection requeues no
+pod, so the preemptor may wait about 5 minutes for its periodic retry.
 """
 
 import logging

@@ -5,7 +5,7 @@ measurement. A container is expected to use its CPU limit. Without a limit, it i
 ``defaultRequestsMultiplier``, and without a request, ``defaultRequests``. The score rises to 100 as that sum approaches
 ``targetUtilization`` percent of the node's CPU capacity.
 
-Unlike the original, the plugin counts a pod as soon as its node is chosen.
+Unlike the original, the plugin counts a pod as soon as its node is chosen. A target of 0 or less counts as the default.
 """
 
 import math

@@ -3,6 +3,9 @@
 Its stdout is secret and never quoted. If a user waits for the command, the plugin gets the user's stderr and terminal,
 and all the time it needs: it may show a code, or ask for one. Else its stderr is quoted in the error or in the log.
 
+The API versions v1 and v1beta1 work. Under `berth run`, `doctor` and `operator`, a plugin gets no input, and must end
+within 60 seconds. A plugin is used only if the kubeconfig's user has no other credentials.
+
 Source: k8s client-go plugin/pkg/client/auth/exec/exec.go and pkg/apis/clientauthentication/v1/types.go.
 """
 

@@ -3,6 +3,8 @@
 The file itself must exist and be valid. The files and plugins that it names may appear later, so `credentials` reads
 them. No error quotes a value of the file, because any of them may be a secret.
 
+As for kubectl, only the first YAML document of a file counts. Unlike kubectl, Berth reads no ``kuberc``.
+
 Source: k8s client-go tools/clientcmd/api/types.go, loader.go, client_config.go and validation.go.
 """
 

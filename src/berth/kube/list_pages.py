@@ -7,6 +7,9 @@ For each page, the server also walks through all objects that follow. With pages
 the square of the list's length. So each page is a little longer than the one before: 500, 550, 600 objects and so on.
 
 A later page that is rejected or truncated is requested again. A new list would add load, and might never reach its end.
+
+Berth uses no streaming lists (``WatchListClient``), unlike kube-scheduler from 1.35 on. For 20,000 pods on Kubernetes
+1.37, pages cost the API server less CPU and memory than a stream.
 """
 
 import asyncio

@@ -1,6 +1,8 @@
 """Refreshes the tokens of the auth-provider ``oidc``, with the official package ``kubernetes``.
 
 The package gets that entry alone, and always a CA, because it would not check the issuer without one.
+
+The image lacks that package. A refresh rewrites the kubeconfig, which loses its comments.
 """
 
 import asyncio

@@ -8,6 +8,8 @@ If the node has become unsuitable, nothing more is posted. The pod must keep its
 unanswered request can still be applied. For example, a request is lost at second 0, and the node is found cordoned at
 second 8. The pod is then read again at second 35, and the binding fails only if the pod still has no node.
 
+A binding that an extender or a user's plugin sends does not pass through this module, and gets no such check.
+
 Source: k8s pkg/scheduler/framework/plugins/defaultbinder/default_binder.go, ``Bind``.
 """
 

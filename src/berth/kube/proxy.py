@@ -1,5 +1,8 @@
 """Chooses the proxy for a server: the configured one, or else that of the environment variables.
 
+The variables are ``HTTPS_PROXY``, ``HTTP_PROXY`` and ``NO_PROXY``. A proxy may speak http, https or socks5, and the
+certificate of an HTTPS proxy is checked with the cluster's CAs.
+
 Source: golang.org/x/net/http/httpproxy, which upstream's client uses.
 """
 

@@ -1,4 +1,14 @@
-"""Simulates the admission of pods by the kubelet's topology manager. Source of the rules: k8s pkg/kubelet/cm."""
+"""Simulates the admission of pods by the kubelet's topology manager. Source of the rules: k8s pkg/kubelet/cm.
+
+A request is *aligned* if the kubelet must take it from particular NUMA zones. Devices are always aligned. Whole CPUs,
+memory and huge pages are aligned only in a Guaranteed pod without pod-level resources. The kubelet's
+``topologyManagerScope`` decides whether its policy applies to the whole pod or to each container:
+
+- With ``single-numa-node``, one zone must have all aligned requests free.
+- With ``restricted``, every aligned request must need the same number of zones, and fit into the same zones. For
+  example, with zones of 4 GPUs and 16 CPUs, a pod with 6 GPUs and 24 CPUs can pass. A pod with 6 GPUs and 10 CPUs never
+  passes, because its GPUs need two zones and its CPUs one.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence

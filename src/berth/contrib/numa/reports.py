@@ -1,4 +1,9 @@
-"""`Report`: a node's NodeResourceTopology object, checked and in numbers."""
+"""`Report`: a node's NodeResourceTopology object, checked and in numbers.
+
+The plugin logs and ignores a report that is malformed or has more than 16 NUMA zones. A simulation never updates a
+report. A report shows neither the topology manager's policy options nor the zones that the memory manager has joined,
+so a kubelet can still reject a pod that the plugin has accepted.
+"""
 
 import re
 import struct

@@ -1,4 +1,8 @@
-"""Reads a YAML or JSON file of settings, and remembers the line of each value for error messages."""
+"""Reads a YAML or JSON file of settings, and remembers the line of each value for error messages.
+
+The file may be in UTF-8, or in UTF-16 or UTF-32 with a byte order mark. Only the first document that is not empty
+counts, and further ones cause a warning. An unquoted ``yes`` or ``no`` is a boolean, as in Kubernetes.
+"""
 
 import codecs
 from collections.abc import Iterator

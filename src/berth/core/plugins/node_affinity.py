@@ -3,6 +3,9 @@
 The argument ``addedAffinity`` applies to every pod. If each required term names nodes, PreFilter limits the search to
 them. A malformed required term matches nothing. A malformed preferred term ends the attempt.
 
+If a DaemonSet's pod does not fit on its nominated node, upstream's message also lists the rejecting filter after
+``didn't satisfy plugin(s)``. Berth's message lists only NodeAffinity there.
+
 Source: k8s pkg/scheduler/framework/plugins/nodeaffinity/node_affinity.go.
 """
 

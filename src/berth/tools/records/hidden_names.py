@@ -2,6 +2,9 @@
 
 `public_terms` lists the texts that stay, and `hidden_fields` says in which fields. `pseudonyms` replaces all others.
 `hidden_selectors` replaces the selectors that no renaming could preserve. `hidden_ordinals` says which digits stay.
+
+`berth dump` compares the decisions about up to 500 waiting pods with and without the replaced names, and writes nothing
+if one differs. Users' plugins stay in the dump's configuration only if all of them load and decide alike.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,4 +1,7 @@
-"""Counts the bytes and objects that a command reads from files, and refuses those beyond its `InputLimits`."""
+"""Counts the bytes and objects that a command reads from files, and refuses those beyond its `InputLimits`.
+
+Each file of a recording has a budget of its own, and its events do not count as objects.
+"""
 
 from collections import Counter
 

@@ -2,6 +2,11 @@
 
 Each line is one JSON object, whose first key after the time ``t`` identifies its type. A recording file has a `Header`,
 the scheduler's state up to `StateEnd`, and then changes and decisions. A dump has no changes or decisions.
+
+``t`` is the Unix time in seconds. A decision has its outcome in ``out``: ``bind``, ``preempt``, ``wait`` or ``error``.
+For example, this command lists the preemptions of a recording:
+
+    zstdcat records/*.zst | jq -c 'select(.out == "preempt") | {pod, node, victims}'
 """
 
 from typing import Final

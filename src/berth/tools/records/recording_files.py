@@ -1,6 +1,10 @@
 """Reads and writes *segments*, the files of a recording, which are zstd-compressed JSON Lines.
 
 Readers also accept uncompressed files, and files that are still being written.
+
+The scheduler never waits for the disk. If the disk is too slow, lines are dropped until the next segment begins. If the
+disk fails, or one segment exceeds `--record-size`, recording is off until the next start. If the disk hangs, memory
+grows and the process cannot exit.
 """
 
 import io

@@ -3,6 +3,9 @@
 A *source* is a live cluster, a manifest file, a folder or archive, a table of jobs, or a scheduler's dump or recording.
 Each source becomes a `Snapshot`: Kubernetes objects as JSON, plus notes that tell the user what is missing.
 
+The word `live` always means the cluster, so a file of that name needs a path such as `./live`. A file or folder called
+`example` takes precedence over the built-in cluster.
+
 Read the modules in this order:
 
 1. `files` detects the format of a local source, and merges snapshots.

@@ -1,6 +1,9 @@
 """Turns the output of Slurm's `sacct` into a table of jobs. Each node of a job becomes one member of a gang.
 
 For example, a job with `cpu=64,gres/gpu=16,mem=512G,node=2` becomes two members, each with 32 CPU, 8 GPUs and 256Gi.
+
+The columns `NCPUS`, `NNodes`, `ReqMem` and `ReqGRES` are read too. An export may have ordinary units, such as `4s` or
+`8022.0MB`, where `MB` and `GB` mean MiB and GiB, as in Slurm.
 """
 
 import csv

@@ -3,6 +3,8 @@
 The layout depends on Slurm's version. Up to 22.05, a missing number is null. From 23.02, some numbers are objects such
 as ``{"set": true, "infinite": false, "number": 7}``. From 23.11, the state is a list. A job contains its steps, which
 are skipped, and each task of an array that has started is a job of its own.
+
+`--column` can name the fields `Priority` and `Comment`.
 """
 
 import re

@@ -1,4 +1,7 @@
-"""Decodes the bytes of a table of jobs. chardet chooses the encoding."""
+"""Decodes the bytes of a table of jobs. chardet chooses the encoding.
+
+A table may be in UTF-8, UTF-16 or UTF-32. Any other table is read as Windows-1252, with a note.
+"""
 
 import re
 from typing import Final, NamedTuple

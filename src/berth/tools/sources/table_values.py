@@ -2,6 +2,8 @@
 
 A value such as 1,500 or 02/03/2026 is ambiguous, so the rest of the table must settle the format. For example,
 25/03/2026 in another cell shows that the day comes first. A value that stays ambiguous is an error.
+
+If commas separate the cells, the point is the default decimal mark.
 """
 
 import re

@@ -1,5 +1,12 @@
 """CEL selectors of devices. An expression is compiled once, and evaluated once for all equal devices.
 
+Results differ from those of Kubernetes in these cases:
+
+- A selector cannot name a type of Kubernetes, as in ``type(x) == net.IP``.
+- A map from ``transformMap`` or ``transformMapEntry`` cannot hold durations or timestamps, and its unsigned integers
+  become signed.
+- ``format`` prints lists and fractions in another way. `cel_formats` and `cel_quantities` have further differences.
+
 Source: k8s dynamic-resource-allocation/cel/compile.go.
 """
 

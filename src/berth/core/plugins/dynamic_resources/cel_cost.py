@@ -4,6 +4,13 @@ The evaluator cannot be interrupted, and it limits only the number of iterations
 double a list until memory is full. So the time is estimated first, from the syntax tree and the size of the device.
 Each value takes time to build, so the estimate also bounds memory. hack/bench/cel_selectors.py checks the prices.
 
+A selector is rejected if it exceeds `BUDGET_MS` or `MAX_TERMS`, is nested too deeply, or loops more than 10,000 times.
+It is also rejected if its cost has no bound that the tree shows:
+
+- It creates a protobuf message, or calls ``lists.range`` with anything but a literal number.
+- It builds a regular expression with ``format``, or from pieces that hold a Unicode class or a part of an escape or a
+  count, as in ``"a{" + n + "}"``.
+
 Source: the numbers of the fields are those of cel-spec proto/cel/expr/syntax.proto.
 """
 
