@@ -1,4 +1,4 @@
-"""The commands of docs/jobs/topology.md print what the page shows."""
+"""The files of examples/racks/ show what docs/jobs/topology.md promises."""
 
 import re
 
@@ -7,14 +7,30 @@ from hack.pages.parts.markdown import DOCS
 
 from berth.cli.main import main
 
-PAGE = (DOCS / "jobs" / "topology.md").read_text("utf-8")
-BLOCKS = re.findall(r"```console\n\$ berth (.*?)\n(.*?)```", PAGE, re.DOTALL)
+# By command: its arguments, and its output, in which … stands for any text.
+EXAMPLES = {
+    "simulate": (
+        "simulate nodes.yaml train.yaml --config scheduler.yaml",
+        (
+            "No pod waits.…\n"
+            "  gang   members  racks used  fewest possible\n"
+            "  train        6           2                2\n"
+        ),
+    ),
+    "explain": (
+        "explain -f tune.yaml nodes.yaml --config scheduler.yaml",
+        (
+            "tune-0-… waits: no rack holds its gang tune: even an empty one takes 4 of 5 members…\n"
+            "  1  widen the gang's topology from one rack to one block…\n"
+            '  2  add one more node like a1-1, in the rack "a/a1" …\n'
+        ),
+    ),
+}
 
 
 @pytest.mark.sampled(all_in_ci=True)
-@pytest.mark.parametrize("number", [0, 1], ids=["simulate", "explain"])
-def test_the_example_prints_what_the_page_shows(number, monkeypatch, capsys):
-    command, shown = BLOCKS[number]
+@pytest.mark.parametrize(("command", "shown"), EXAMPLES.values(), ids=EXAMPLES)
+def test_the_example_shows_the_racks_of_a_gang_or_why_none_holds_it(command, shown, monkeypatch, capsys):
     monkeypatch.chdir(DOCS.parent / "examples" / "racks")
     main([*command.split(), "--namespace=default", *["--time=5m"] * command.startswith("explain")])
     assert re.search(re.escape(shown).replace("…", ".*"), capsys.readouterr().out, re.DOTALL)

@@ -1,4 +1,8 @@
-"""Selects the pods within guarantee that a relocation may evict, because their replacements can start elsewhere."""
+"""Selects the pods within guarantee that a relocation may evict, because their replacements can start elsewhere.
+
+Such a pod is not part of a gang, has no ResourceClaims, and shares no ReadWriteOnce volume. Its controller survives the
+eviction. Neither a disruption budget nor a minimum run time covers the pod, and no annotation forbids its eviction.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator

@@ -3,6 +3,8 @@
 A queue's guarantee covers its pods in order of priority, and reclaim never evicts a covered pod in place of a borrowing
 pod of lower priority. For example, a queue with a guarantee of 8 GPUs runs a pod of 8 GPUs with priority 100, and
 borrows 4 GPUs on each of two other nodes with priority 0. Another queue's pod of 8 GPUs can reclaim no whole node.
+
+The check is skipped if it would have to hide more than `_MOST_HIDDEN` pods.
 """
 
 from typing import Final

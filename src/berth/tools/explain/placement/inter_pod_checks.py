@@ -1,4 +1,8 @@
-"""Checks why a rule of pod affinity, anti-affinity or topology spread has not had its effect on a bound pod."""
+"""Checks why a rule of pod affinity, anti-affinity or topology spread has not had its effect on a bound pod.
+
+For example, the selector is absent or misses the replicas, the topology key does not divide the nodes, or the rule is
+only a preference. A rollout, a scale-down or a relaxed spread can also leave a skew.
+"""
 
 import re
 from collections import Counter

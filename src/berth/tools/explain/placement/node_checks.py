@@ -1,4 +1,8 @@
-"""Checks why a node selector, a node affinity or a toleration has not had the expected effect on a bound pod."""
+"""Checks why a node selector, a node affinity or a toleration has not had the expected effect on a bound pod.
+
+For example, the affinity is only preferred, or its `nodeSelectorTerms` are alternatives. A toleration attracts no pod,
+and may tolerate every taint. Labels and taints may have changed since the binding, and `nodeName` bypasses all rules.
+"""
 
 import re
 from collections.abc import Iterator

@@ -6,6 +6,8 @@ gang would evict them again. Many rules decide whether a job can start, so the a
 
 A *colleague* is another pending job of the gang's queue, with at least the gang's priority. Without quotas, the whole
 cluster counts as one queue.
+
+Dry runs call neither extenders nor Permit plugins, so the gang may yield to a job that one of them then rejects.
 """
 
 from collections.abc import Callable, Hashable, Iterator, Sequence

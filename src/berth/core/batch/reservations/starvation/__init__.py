@@ -19,4 +19,8 @@ the scheduling queue: a pending pod or a pending group.
 
 The nearest equivalent is Volcano's `sla` plugin, which lets a job keep the resources that it has found once it has
 waited for `sla-waiting-time`.
+
+Limits: backfill delays the job if the blocking pods finish long before their deadlines. A DaemonSet's pod must respect
+a reservation too, unless its priority is higher than the job's. After a failover, the resources are unprotected until
+the new leader has tried the job.
 """
