@@ -2,7 +2,16 @@
 
 Repeated errors trip a circuit breaker, which suspends the extension point. The suspension applies only to pods that
 equal the failed pods in all fields that the plugin has read. Otherwise any user could stop the scheduler with one
-unusual pod.
+unusual pod. For example, a filter that reads only the label ``team``, and fails for team a, is still called for team b.
+
+Some errors have another effect than a scheduling error of the pod:
+
+- `pre_enqueue`: the pod stays gated, and is checked again later.
+- `sort_key`: the pod sorts last.
+- A queueing hint: the pod is requeued, since a lost requeue would delay it by minutes.
+- `post_filter`: the pod stays unschedulable.
+- `generate_placements`, `score_placements`: the attempt of the whole group fails.
+- `unreserve`, `post_bind`: the error is only counted and logged.
 """
 
 import logging

@@ -1,6 +1,7 @@
 """Asks a user's plugin to generate and to score placements.
 
 For a composite group, both methods are called for the parent, and then for each child within the parent's placement.
+Within a placement, filters and scores see the members that the same attempt has already placed.
 """
 
 from collections.abc import Collection, Mapping, Sequence
