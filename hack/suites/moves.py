@@ -12,7 +12,6 @@ import io
 import math
 import multiprocessing
 import random
-import re
 import sys
 import tempfile
 import threading
@@ -41,7 +40,7 @@ from testkit.servers.clusters import RealCluster
 from berth.cli.main import main as berth
 from berth.simulated.sandbox.nodes.hollow import Pace
 
-_GUIDE = Path(__file__).parents[2] / "docs" / "tools" / "make-room.md"
+_ROLE = Path(__file__).parents[2] / "examples" / "move" / "role.yaml"
 _CONTROLLERS = "--controllers=deployment,replicaset,statefulset,disruption"
 _NODES = 5
 _SPARE_NODES = 2  # that a packed cluster may use beyond the lower bound
@@ -192,9 +191,7 @@ def _pack(stage: _Stage, seed: int, nodes: int) -> int:
 
 
 def _grant_documented_rights(api: ApiClient, user: str) -> None:
-    role = api.create(
-        yaml.safe_load(re.findall(r"(?s)```yaml\n(apiVersion: rbac.*?)```", _GUIDE.read_text("utf-8"))[0])
-    )
+    role = api.create(yaml.safe_load(_ROLE.read_text("utf-8")))
     name = {"name": role["metadata"]["name"]}
     binding = {"roleRef": {"kind": "ClusterRole", **name}, "subjects": [{"kind": "User", "name": user}]}
     api.create({"apiVersion": role["apiVersion"], "kind": "ClusterRoleBinding", "metadata": name, **binding})

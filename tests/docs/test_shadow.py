@@ -40,13 +40,12 @@ def test_the_role_grants_exactly_the_watches_of_the_supported_versions():
     assert granted == set().union(*map(watched_permissions, MINORS))
 
 
-def test_the_configurations_for_providers_load_and_pack_pods(tmp_path):
+def test_the_configurations_for_providers_load_and_pack_pods():
     page = (DOCS / "tools" / "shadow.md").read_text("utf-8")
-    blocks = dict(re.findall(r'```yaml title="(\S+)"\n(.*?)```', page, re.DOTALL))
-    assert set(blocks) == {"gke.yaml", "openshift.yaml"}
-    for name, text in blocks.items():
-        (tmp_path / name).write_text(text)
-        args = config(tmp_path / name).config.profiles[-1].args_by_plugin()["NodeResourcesFit"]
+    names = re.findall(r"`examples/shadow/configs/(\S+)`", page)
+    assert names == ["gke.yaml", "openshift.yaml"]
+    for name in names:
+        args = config(EXAMPLES / "configs" / name).config.profiles[-1].args_by_plugin()["NodeResourcesFit"]
         assert args.scoring_strategy.type == "MostAllocated"
 
 

@@ -3,6 +3,8 @@
 The real controller manager creates the pods. Each planted difference gets a round of its own on the same cluster.
 A round fails if the command misses a difference that changes many decisions. It also fails if a replay of its events
 with kube-scheduler's true configuration raises a false alarm.
+
+Only rounds whose difference is in the profile are replayed, and not those with an extender or a stray binding.
 """
 
 import argparse

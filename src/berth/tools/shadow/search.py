@@ -6,6 +6,9 @@
 
 A node is reported as infeasible only if it also fails in the states that favour it most. Likewise, a reason for a
 rejection is reported as unknown only if Berth gives it neither with all concurrent events, nor without them.
+
+One false `differs` is known: if a pending pod is resized while kube-scheduler decides, kube-scheduler uses the old
+requests, but the comparison uses the new ones.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
