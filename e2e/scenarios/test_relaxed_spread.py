@@ -1,12 +1,9 @@
 """The manual's Deployment with `berth.dev/relax-spread-after` runs completely while one zone takes no pods."""
 
-import re
-
 import pytest
-import yaml
-from e2e import pages
 from e2e.scenarios.cluster import ZONE, kubectl, name_of, until, workers
 from e2e.scenarios.workloads import Workloads
+from testkit.relaxed_spread import example_of_manual
 
 from berth.api.spread_wait import RELAX_SPREAD_ANNOTATION
 
@@ -21,9 +18,7 @@ def test_replicas_leave_a_closed_zone_after_the_wait(work: Workloads) -> None:
     if len(set(zone_of.values())) < 2:
         pytest.skip(f"needs workers with two values of {ZONE}")
     closed = [name for name, zone in zone_of.items() if zone == min(zone_of.values())]
-    section = pages.section("operate/cloud.md", "Relax a hard spread after a wait")
-    (block,) = re.findall(r"^```yaml\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
-    spec = yaml.safe_load(block)["spec"]
+    spec = example_of_manual()["spec"]
     template = spec["template"]
     assert template["metadata"]["annotations"] == {RELAX_SPREAD_ANNOTATION: "5m"}
     template["metadata"]["annotations"][RELAX_SPREAD_ANNOTATION] = WAIT

@@ -91,7 +91,7 @@ def start(words, stack):
 def test_the_example_of_two_teams(checkout, monkeypatch):
     compared = 0
     with ExitStack() as stack:
-        for words, shown in steps(between("operate/quotas.md", "## Two teams", "## Change or disable quotas")):
+        for words, shown in steps((checkout / "examples" / "quotas" / "README.md").read_text("utf-8")):
             if words[0] == "export":
                 monkeypatch.setenv(*words[1].replace("$PWD", str(checkout)).split("="))
             elif words[1] == "sandbox":

@@ -13,7 +13,7 @@ from berth.testing import an_object
 
 PAGE = (DOCS / "operate" / "quotas.md").read_text("utf-8")
 SECTION = PAGE.partition("## Jobs that neither borrow nor are reclaimed")[2].partition("\n## ")[0]
-[QUEUES] = re.findall(r"```yaml\n(.*?)```", SECTION, re.DOTALL)
+QUEUES = (DOCS.parent / "examples" / "quotas" / "serving-queues.yaml").read_text("utf-8")
 [ANNOTATION] = re.findall(r"the annotation `(.*?)`", SECTION)
 URGENT = merge_patch(an_object("scheduling.k8s.io/v1", "PriorityClass", "urgent"), {"value": 100})
 

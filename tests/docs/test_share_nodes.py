@@ -1,14 +1,12 @@
 """The example of docs/operate/share-nodes.md has the result that the page describes."""
 
-import re
 import shlex
 
 from hack.pages.parts.markdown import DOCS
 from testkit.simulations import run_of
 
-PAGE = (DOCS / "operate" / "share-nodes.md").read_text("utf-8")
-[SHOWN] = re.findall(r"^\$ berth simulate (.*)", PAGE, re.MULTILINE)
-ARGUMENTS = SHOWN.replace("examples/", shlex.quote(f"{DOCS.parent}/examples/"))
+EXAMPLE = shlex.quote(str(DOCS.parent / "examples" / "concepts" / "multiple-schedulers"))
+ARGUMENTS = f"{EXAMPLE}/cluster.yaml --config {EXAMPLE}/scheduler.yaml"
 
 
 def test_berth_preempts_the_pod_of_the_other_scheduler():

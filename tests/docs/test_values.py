@@ -23,7 +23,7 @@ NOT_VALUES = {"profiles", "extenders", "spec", "workerGroupSpecs"}
 
 
 def values_in(document):
-    """The values in a block of YAML; None if it has none."""
+    """The values in a YAML document; None if it has none."""
     if document.get("kind") == "Application":
         return document["spec"]["source"]["helm"]["valuesObject"]
     if document.get("kind") == "HelmRelease":
@@ -44,6 +44,10 @@ def printed_on(text):
 
 
 CASES = [pytest.param(*each, id=page) for page, text in PAGES.items() for each in printed_on(text)]
+CASES += [
+    pytest.param(values_in(yaml.safe_load(file.read_text("utf-8"))), [], id=file.name)
+    for file in sorted((DOCS.parent / "examples" / "gitops").glob("*.yaml"))
+]
 
 
 @pytest.mark.sampled

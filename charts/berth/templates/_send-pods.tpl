@@ -49,6 +49,9 @@ An admission policy, with its binding, that sends new pods from the default sche
   lateCondition: optional, a CEL expression that must hold too, but may come true only by a mutating webhook
   annotation: optional, a key under which the pod is told that profile, for kubectl why
   annotatesAllPods: optional, true if a pod that names one of Berth's profiles itself gets the annotation too
+If the chart cannot see the cluster, as with helm template, the policy has the API version v1.
+A manifest that names default-scheduler differs from its sent pod, so a move from client-side to server-side apply
+reports a conflict. The remedy is to remove that field from the manifest.
 */}}
 {{- define "berth.sendPods" -}}
 {{- $root := .root }}

@@ -80,6 +80,8 @@ spec:
             description: See the reasons with "kubectl get events -A --field-selector reason=FailedScheduling".
         {{- end }}
         # An old job may only just have come within the guarantee, and reclaim takes time.
+        # The metric ignores gated pods, incomplete gangs, other schedulers' pods, and jobs whose queue's guarantee is
+        # reserved for an older job. These can wait without an alert.
         - alert: BerthGuaranteeUnmet
           expr: max by (queue) (berth_queue_oldest_due_wait_seconds{ {{- $job -}} }) > 900
           for: 15m
@@ -103,6 +105,7 @@ spec:
           annotations:
             summary: Berth's cache was inconsistent with the API server. Berth has corrected the cache.
             description: This is a bug. Please report it, with the log - "{{ $log }}".
+        # A placeholder whose creation takes more than 5 seconds counts as rejected too.
         - alert: BerthPlaceholdersRefused
           expr: sum(increase(berth_placeholders_refused_total{ {{- $job -}} }[15m])) > 0
           labels:

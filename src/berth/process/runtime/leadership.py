@@ -1,4 +1,8 @@
-"""This replica's part in the leader election, with its events, metrics and health check."""
+"""This replica's part in the leader election, with its events, metrics and health check.
+
+A leader hands no memory over to the next one. So a new leader may not know that a failure has stopped a gang, and then
+does not let that gang preempt as an interrupted one.
+"""
 
 import logging
 from collections.abc import Awaitable, Callable, Coroutine
