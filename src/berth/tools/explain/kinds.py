@@ -14,6 +14,7 @@ GroupCauseKind = Literal[
     "group-mixed",
     "group-size",
     "group-room",
+    "group-order",
     "group-topology",
     "group-preemption",
     "group-later",

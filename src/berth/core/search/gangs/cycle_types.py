@@ -102,6 +102,7 @@ CauseLabel = Literal[
     "mixed",
     "size",
     "room",
+    "order",
     "topology",
     "preemption",
     "later",
