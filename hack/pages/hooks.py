@@ -8,7 +8,6 @@ from mkdocs.structure.files import File
 
 NAMES_IN_CELLS = re.compile(r"(?<=<code>)[^<]+(?=</code>(?:(?!<td).)*</td>)|(?<=<td>)\w+(?=</td>)", re.DOTALL)
 BETWEEN_WORDS = re.compile(r"(?<=\w[_./=])(?=\w)|(?<=[a-z])(?=[A-Z])")
-LISTS_OF_ALL = ("CHANGELOG", "values")  # they name each subject, and would hide its own page in a search
 CHANGELOG = Path(__file__).parents[2] / "CHANGELOG.md"
 
 
@@ -20,7 +19,7 @@ def on_files(files: Any, config: Any) -> Any:
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     """Correct the links to the changelog, which is one folder further down in the site than in the checkout."""
-    if page.file.name in LISTS_OF_ALL:
+    if page.file.name == CHANGELOG.stem:  # it names each subject, and would hide its own page in a search
         page.meta["search"] = {"boost": 0.3}
     return markdown.replace(f"../{CHANGELOG.name})", f"{CHANGELOG.name})")
 

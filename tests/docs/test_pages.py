@@ -7,7 +7,6 @@ import pytest
 import yaml
 from hack.pages import render, schema
 from hack.pages.parts.markdown import CHART
-from hack.pages.parts.reference import alerts
 
 ROOT = render.DOCS.parent
 PAGES = [
@@ -45,7 +44,8 @@ def test_a_file_on_a_page_equals_the_example() -> None:
 
 def test_every_alert_has_a_section_on_what_to_do() -> None:
     page = (render.DOCS / "operate" / "monitor.md").read_text("utf-8")
-    assert re.findall(r"^### (\w+)$", page, re.MULTILINE) == re.findall(r"^\| \[(\w+)\]", alerts(), re.MULTILINE)
+    rules = (CHART / "templates" / "prometheusrule.yaml").read_text("utf-8")
+    assert re.findall(r"^### (\w+)$", page, re.MULTILINE) == re.findall(r"- alert: (\w+)", rules)
 
 
 def test_the_pages_name_the_image_that_the_chart_uses() -> None:

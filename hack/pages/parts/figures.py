@@ -48,12 +48,7 @@ def bench_setup() -> str:
 
 
 def bench_rates() -> str:
-    return _comparison(
-        (RATE, "Pods/s, last event", 0),
-        (CPU, "CPU ms/pod, last event", 2),
-        ("pods_per_s", "Pods/s, last binding", 0),
-        ("cpu_ms_per_pod", "CPU ms/pod, last binding", 2),
-    )
+    return _comparison((RATE, "Pods/s, last event", 0), (CPU, "CPU ms/pod, last event", 2))
 
 
 def bench_arrivals() -> str:
@@ -62,11 +57,11 @@ def bench_arrivals() -> str:
 
 
 def bench_start() -> str:
-    return _comparison(("start_s", "Start, s", 1), ("start_cpu_s", "Its CPU, s", 2), ("rss_mib", "Memory, MiB", 0))
+    return _comparison(("start_s", "Start, s", 1), ("rss_mib", "Memory, MiB", 0))
 
 
 def bench_losses() -> str:
-    """Each comparison of the run that kube-scheduler won, and Berth's weakest scene."""
+    """Each comparison of the run that kube-scheduler won."""
     scenes = list(results.read().measured().values())
     arriving = list(results.read().measured(has_arrivals=True).values())
     lost = {
@@ -80,8 +75,6 @@ def bench_losses() -> str:
         for meaning, where in lost.items()
         if where
     ]
-    weakest = min(scenes, key=lambda it: it.ratio(RATE))
-    lines.append(f"- Berth's rate ÷ kube-scheduler's is lowest in *{weakest.title}*, at {weakest.ratio(RATE):.1f}.")
     return "\n".join(lines)
 
 

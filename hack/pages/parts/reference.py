@@ -131,7 +131,7 @@ def _limits(least: int | None, most: int | None) -> str:
 
 
 def rights() -> str:
-    """The rights that the chart gives Berth, by their purpose."""
+    """The rights that the chart gives Berth with its default values, by their purpose."""
     granted: dict[str, dict[str, list[str]]] = {}
     purpose = ""
     resources = ""
@@ -149,6 +149,7 @@ def rights() -> str:
     rows = [
         (purpose, "<br>".join(f"**{verbs}** {', '.join(on)}" for verbs, on in by_verbs.items()))
         for purpose, by_verbs in granted.items()
+        if not purpose.startswith("Only with")
     ]
     return table(("purpose", "permissions"), *rows)
 
@@ -241,15 +242,4 @@ def _registries(row: VersionRow) -> dict[str, MetricRegistry]:
 # -- alerts ------------------------------------------------------------------------------------------------------------
 
 
-def alerts() -> str:
-    """The alerts of the chart."""
-    rules = (CHART / "templates" / "prometheusrule.yaml").read_text("utf-8")
-    rows = []
-    for rule in re.split(r"- alert: ", rules)[1:]:
-        name = rule.split(maxsplit=1)[0]
-        severity, summary = (re.findall(rf"{key}: (.*)", rule)[0] for key in ("severity", "summary"))
-        rows.append((f"[{name}](#{name.lower()})", severity, summary))
-    return table(("alert", "severity", "meaning"), *rows)
-
-
-PARTS = (configuration, arguments, rights, versions, gates, metrics, alerts)
+PARTS = (configuration, arguments, rights, versions, gates, metrics)
