@@ -262,7 +262,7 @@ REFUSED = {
         "args for plugin NodeAffinity were not of type NodeAffinityArgs",
     ),
     "nothing binds": (
-        "profiles: [{plugins: {bind: {disabled: [{name: DefaultBinder}]}}}]",
+        "profiles: [{plugins: {bind: {disabled: [{name: '*'}]}}}]",  # from 1.38 on, DeferredPodScheduling binds too
         "at least one bind plugin is needed for profile with scheduler name",
     ),
     "nothing sorts": (
@@ -364,7 +364,7 @@ FLAGS: dict[str, list[str]] = {
     "no beta features": ["--feature-gates=AllBeta=false"],
     "all alpha features": ["--feature-gates=AllAlpha=true,AllBeta=true"],
     "an unknown gate": ["--feature-gates=NoSuchGate=true"],
-    "a locked gate": ["--feature-gates=DynamicResourceAllocation=false"],
+    "a locked gate": ["--feature-gates=NodeInclusionPolicyInPodTopologySpread=false"],
     "a gate that is no boolean": ["--feature-gates=AllBeta=maybe"],
     "a port that does not exist": ["--secure-port=70000"],
     "an unknown version of TLS": ["--tls-min-version=VersionTLS14"],
