@@ -193,7 +193,7 @@ def test_help_lists_every_flag_and_ends_with_code_0(arguments: list[str]) -> Non
         assert f"--{name} " in caught.value.stdout
 
 
-OTHERS = "v1.34.13, v1.35.12, v1.36.8, v1.38.0-rc.0 (a release candidate)"
+OTHERS = "v1.34.13, v1.35.12, v1.36.8, v1.38.0"
 VERSIONS = {
     "the line that scripts read": (["--version"], f"Kubernetes v1.37.4 (Berth {__version__}); also {OTHERS}\n"),
     "all of it": (

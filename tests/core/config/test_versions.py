@@ -12,8 +12,8 @@ CHOICES = {
     "a patch release that is not known yet": (None, "v1.36.99-gke.100", "1.36", None),
     "a flag means the newest patch release": ("1.36", "v1.36.2", "1.36", None),
     "a release candidate": (None, "v1.38.0-rc.0", "1.38", None),
-    "the final release of a known release candidate": (None, "v1.38.0", "1.38", None),
-    "a patch release after a known release candidate": (None, "v1.38.1-gke.100", "1.38", None),
+    "the first release of the newest minor": (None, "v1.38.0", "1.38", None),
+    "a later patch release of the newest minor": (None, "v1.38.1-gke.100", "1.38", None),
     "a plain minor": (None, "1.37", "1.37", None),
     "emulation decides alone": ("1.36", "v1.37.2", "1.36", None),
     "emulation of an older version gets the oldest row": (
@@ -209,5 +209,5 @@ def test_each_version_has_its_extension_points_for_groups() -> None:
     }
 
 
-def test_a_release_candidate_is_named_so_and_is_not_the_default() -> None:
-    assert (DEFAULT.reference, NEWEST.reference) == ("v1.37.4", "v1.38.0-rc.0")
+def test_the_default_and_the_newest_version_name_their_patch_releases() -> None:
+    assert (DEFAULT.reference, NEWEST.reference) == ("v1.37.4", "v1.38.0")

@@ -18,7 +18,6 @@ from berth.cli.flags.flag_table import FLAGS, GROUPS, Flag
 from berth.core.config.field_errors import closest
 from berth.core.config.options import RunOptions
 from berth.core.config.redaction import redacted
-from berth.core.config.releases import PRE_RELEASES
 from berth.core.config.versions import DEFAULT, ROWS
 
 PROGRAM = "kube-scheduler"
@@ -160,8 +159,7 @@ def _version_text(version: str) -> str:
     """The output of ``--version``. It starts like kube-scheduler's, because scripts read it."""
     release = DEFAULT.reference
     if version == "true":
-        others = (row for row in ROWS if row is not DEFAULT)
-        names = (row.reference + (" (a release candidate)" if row.minor in PRE_RELEASES else "") for row in others)
+        names = (row.reference for row in ROWS if row is not DEFAULT)
         return f"Kubernetes {release} (Berth {__version__}); also {', '.join(names)}"
     major, minor = DEFAULT.minor.split(".")
     return f'version.Info{{Major:"{major}", Minor:"{minor}", GitVersion:"{release}", Berth:"{__version__}"}}'

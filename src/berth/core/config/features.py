@@ -204,6 +204,8 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     """It is an error if the dry run finds that a pod fits on a node without victims; otherwise the node is rejected."""
     victims_preempted_in_memory: bool
     """A victim in Permit or PreBind is requeued, and its event says so; otherwise it is rejected, or deleted."""
+    victims_binding_volumes_are_deleted: bool
+    """A victim in PreBind is deleted once VolumeBinding has begun to write its claims; otherwise it is requeued too."""
     terminating_victims_keep_nominations: bool
     """An asynchronous preemption whose victims are all terminating leaves the nominations of lower pods as they are."""
     nomination_ends_without_post_filter: bool

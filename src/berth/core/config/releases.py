@@ -21,9 +21,6 @@ NEWEST_PATCHES: Final = {
 }
 """The served minor versions, oldest first, each with the newest patch release whose decisions are known."""
 
-PRE_RELEASES: Final = {"1.38": "rc.0"}
-"""The served minor versions whose final release has not been compared, each with the release candidate that has."""
-
 MINORS: Final = tuple(NEWEST_PATCHES)
 
 DEFAULT_MINOR: Final = "1.37"

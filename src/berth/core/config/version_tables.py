@@ -205,6 +205,8 @@ BEHAVIOURS: Final[tuple[tuple[str, str, Any], ...]] = (
     ("dra_declared_feature_hint", "1.38", True),
     ("victims_preempted_in_memory", ALWAYS, False),
     ("victims_preempted_in_memory", "1.36", True),
+    ("victims_binding_volumes_are_deleted", ALWAYS, False),
+    ("victims_binding_volumes_are_deleted", "1.38", True),
     ("terminating_victims_keep_nominations", ALWAYS, False),
     ("terminating_victims_keep_nominations", "1.35", True),
     ("nomination_ends_without_post_filter", ALWAYS, False),

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from berth.core.config.features import Behaviours, FeatureGates, GateSpec
 from berth.core.config.field_errors import ConfigError, other
 from berth.core.config.gate_table import gates_of
-from berth.core.config.releases import DEFAULT_MINOR, MINORS, NEWEST_PATCHES, PRE_RELEASES, in_force, numbers_of
+from berth.core.config.releases import DEFAULT_MINOR, MINORS, NEWEST_PATCHES, in_force, numbers_of
 from berth.core.config.version_tables import (
     BEHAVIOURS,
     DEFAULT_PLUGINS,
@@ -75,8 +75,7 @@ class VersionRow(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def reference(self) -> str:
         """The release of Kubernetes whose decisions Berth follows with this row. ``--version`` prints it."""
-        release = f"v{self.minor}.{self.patch}"
-        return f"{release}-{PRE_RELEASES[self.minor]}" if self.minor in PRE_RELEASES else release
+        return f"v{self.minor}.{self.patch}"
 
     def at_patch(self, patch: int | None) -> VersionRow:
         """Return the row for an older patch release, with the bugs that Kubernetes fixed later.

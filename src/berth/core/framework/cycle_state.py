@@ -112,5 +112,7 @@ class Alternatives:
 
 
 ALTERNATIVES: Final = StateKey[Alternatives]("Alternatives")
+WRITES_VOLUMES: Final = StateKey[bool]("WritesVolumes")
+"""True once VolumeBinding's PreBind has begun to write the pod's volumes and claims, which Unreserve cannot undo."""
 GROUP_STATE: Final = StateKey[CycleState]("PodGroup")
 """In the state of a member: the state that all members share during one attempt."""

@@ -21,7 +21,7 @@ from berth.core.cluster.cache import CacheError, Cluster
 from berth.core.cluster.cluster_view import ClusterView
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.pods import PodInfo
-from berth.core.framework.cycle_state import CycleState
+from berth.core.framework.cycle_state import WRITES_VOLUMES, CycleState
 from berth.core.framework.events import ASSIGNED_POD_DELETE
 from berth.core.framework.interface import WaitingPod
 from berth.core.framework.profile import Profile
@@ -190,6 +190,12 @@ class Bindings:
         self._cancel_reasons[uid] = reason
         self._tasks.cancel(task)
         return True
+
+    def is_binding_volumes(self, uid: PodUid) -> bool:
+        """Return whether a pod is in PreBind, and VolumeBinding has begun to write the pod's volumes and claims."""
+        if uid not in self.in_pre_bind:  # the usual case, which needs no search
+            return False
+        return any(each.info.uid == uid and each.state.get(WRITES_VOLUMES) for each in self.running)
 
     def node_deleted(self, name: str) -> None:
         for uid in list(self.before_bind):

@@ -4,8 +4,10 @@ import asyncio
 import itertools
 from collections.abc import Callable
 
+import msgspec
 import pytest
 from testkit.builders.objects import a_cluster
+from testkit.builders.storage import a_claim, a_class, a_pod_with, a_volume, claim, with_objects
 from testkit.drivers.scheduler_runtime import BindingCyclePlugin, SchedulerInLoop
 from testkit.fakes.plugins import Permit
 from testkit.fakes.scripted_api import Sent
@@ -26,7 +28,7 @@ MARK = {
 
 
 def world_of(
-    *victims: Pod, plugins: tuple[FrameworkPlugin, ...] = (), is_async: bool = True, minor: str = "1.37"
+    *victims: Pod, plugins: tuple[FrameworkPlugin | str, ...] = (), is_async: bool = True, minor: str = "1.37"
 ) -> SchedulerInLoop:
     """A node that is full of *victims*."""
     cluster = a_cluster([a_node("n1", cpu="4")])
@@ -237,6 +239,32 @@ async def test_a_victim_in_pre_bind_is_cancelled_in_memory() -> None:
     assert "preempted by DefaultPreemption" in world.recorder.heard[-1][3]
     assert world.notes.evictions == [True]
     assert world.notes.ends == ["unschedulable", "error"]
+
+
+VOLUME_BINDERS = {
+    "1.37 requeues a victim that waits for its volume": ("1.37", "unbound", False, False),
+    "1.38 deletes a victim that waits for its volume": ("1.38", "unbound", False, True),
+    "1.38 requeues a victim that has not reached VolumeBinding": ("1.38", "unbound", True, False),
+    "1.38 requeues a victim whose claim was bound before": ("1.38", "bound", False, False),
+}
+
+
+@pytest.mark.parametrize(("minor", "name", "waits_before", "is_deleted"), VOLUME_BINDERS.values(), ids=VOLUME_BINDERS)
+@in_virtual_time
+async def test_a_victim_with_a_claim_in_pre_bind(minor, name, waits_before, is_deleted) -> None:
+    slow = BindingCyclePlugin(takes_s=1000)
+    world = world_of(plugins=(slow, "VolumeBinding") if waits_before else ("VolumeBinding", slow), minor=minor)
+    claims = a_claim("unbound", class_name="standard"), a_claim("bound", volume="pv")
+    with_objects(world.cluster, a_class(), *claims, a_volume(claimed_by=claims[1]))
+    patched = msgspec.to_builtins(a_claim("unbound", class_name="standard", selected_node="n1", version="2"))
+    world.api.answer = lambda sent: patched if sent.path.endswith("/unbound") else None
+    world.attempt(a_pod_with(claim(name), name="placed", priority=1, cpu="4"))
+    await asyncio.sleep(1)
+    world.attempt(HIGH)
+    await asyncio.sleep(1)
+    assert (("DELETE", "placed") in calls(world)) is is_deleted
+    note = "Preempted by pod uid-of-default-high on node n1" + ("" if is_deleted else " (in kube-scheduler memory).")
+    assert ("Normal", "Preempted", "Preempting", note) in world.recorder.heard
 
 
 @in_virtual_time

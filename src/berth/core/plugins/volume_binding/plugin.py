@@ -42,7 +42,7 @@ from berth.core.cluster.stores.objects import Follow, Kind
 from berth.core.cluster.table.node_view import NodeView
 from berth.core.cluster.table.volumes import ClaimUse, claims_of
 from berth.core.config.plugin_args import VolumeBindingArgs
-from berth.core.framework.cycle_state import GROUP_STATE, CycleState, StateKey
+from berth.core.framework.cycle_state import GROUP_STATE, WRITES_VOLUMES, CycleState, StateKey
 from berth.core.framework.events import Action, ClusterEvent, Hint, HintError, Registration, Resource
 from berth.core.framework.handle import Handle, WriteError
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores
@@ -202,6 +202,7 @@ class VolumeBinding:
         writer = self._writer
         if writer is None:
             return error("nobody writes volumes and claims here")
+        state.write(WRITES_VOLUMES, True)
         wait = writer.wait(self._timeout_s)
         with self._cluster.volume_waits.waking(wait.wake, assumed.awaited()):
             try:

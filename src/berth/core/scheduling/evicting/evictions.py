@@ -3,8 +3,9 @@
 Each preemption is a task. The task writes `nominatedNodeName` before it deletes victims, so that no other Berth
 instance takes the freed resources. If other schedulers share the nodes, the task also waits for a placeholder pod. A
 victim that waits in Permit or for its gang has its binding cancelled. So has one in PreBind, depending on the
-Kubernetes version. Any other victim gets a DisruptionTarget condition and is deleted. If a deletion fails, the
-preemptor is retried after a backoff. `RefusedDeletions` handles a deletion that the API server refuses.
+Kubernetes version and on whether its volumes are being bound. Any other victim gets a DisruptionTarget condition and
+is deleted. If a deletion fails, the preemptor is retried after a backoff. `RefusedDeletions` handles a deletion that
+the API server refuses.
 
 If the feature gate SchedulerAsyncPreemption is off, the victims are deleted first, and the preemptor's status is
 written afterwards. Other pods are still scheduled meanwhile.
@@ -91,6 +92,7 @@ class Evictions:
         self._nominations = core.cluster.nominations
         self._is_async = core.features.enabled("SchedulerAsyncPreemption")
         self._preempts_in_memory = core.features.behaviours.victims_preempted_in_memory
+        self._deletes_volume_binders = core.features.behaviours.victims_binding_volumes_are_deleted
         self._keeps_nominations = self._is_async and core.features.behaviours.terminating_victims_keep_nominations
         self._backoffs_s: dict[PodUid, float] = {}
         self._terminating: dict[PodUid, _Terminating] = {}
@@ -415,7 +417,9 @@ class Evictions:
         if waiting is not None and end_wait(waiting, eviction.plugin, "preempted"):
             preemption.waiting_pod_preempted(eviction.preemptor, victim, eviction.node_name)
             return True
-        may_cancel = self._preempts_in_memory or victim.uid in self._bindings.before_bind
+        # A requeued victim would keep its generic ephemeral volumes, which may exist only on the node that it loses.
+        needs_deletion = self._deletes_volume_binders and self._bindings.is_binding_volumes(victim.uid)
+        may_cancel = (self._preempts_in_memory and not needs_deletion) or victim.uid in self._bindings.before_bind
         if may_cancel and self._bindings.cancel_pre_bind(victim.uid, f"preempted by {eviction.plugin}"):
             preemption.pod_in_pre_bind_preempted(eviction.preemptor, victim, eviction.node_name)
             return True
