@@ -1,7 +1,6 @@
-{{- $validation := include "berth.labelValidation" . }}
-{{- if $validation }}
-{{- with .Values.namespaceLabel.exemptResources }}
-{{- fail (printf "namespaceLabel.%s needs an empty namespaceLabel.exemptResources, because it would %s the pods that ask for %s" $validation (eq $validation "warn" | ternary "warn about" "reject") (join " or " .)) }}
+{{- if include "berth.labelValidation" . }}
+{{- with and .Values.namespaceLabel.enforce .Values.namespaceLabel.exemptResources }}
+{{- fail (printf "namespaceLabel.enforce needs an empty namespaceLabel.exemptResources, because it would reject the pods that ask for %s" (join " or " .)) }}
 {{- end }}
 {{- $policy := dict "root" . "name" "enforce-quotas" "failurePolicy" "Fail" "pods" "the pods of this namespace" }}
 {{- $label := "berth.dev/scheduler" }}
