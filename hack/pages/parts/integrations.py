@@ -10,7 +10,7 @@ from e2e.operators import spark
 from e2e.volcano.build import MANAGER as VOLCANO
 from hack.pages.parts.markdown import DOCS, table
 
-_COSCHEDULING_PINS: Final = DOCS.parent / "e2e" / "coscheduling" / "go-1.34.mod"
+_COSCHEDULING_PINS: Final = DOCS.parent / "e2e" / "coscheduling" / "go-1.36.mod"
 # The oldest releases that have what Berth relies on. No suite runs them.
 _NEEDED: Final = {operators.KUBERAY: "1.5.1", KUEUE: "0.15"}
 

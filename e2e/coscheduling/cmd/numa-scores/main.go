@@ -16,6 +16,7 @@ import (
 	"github.com/k8stopologyawareschedwg/podfingerprint"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"sigs.k8s.io/scheduler-plugins/apis/config"
 	"sigs.k8s.io/scheduler-plugins/pkg/noderesourcetopology"
@@ -30,7 +31,7 @@ type question struct {
 
 // server stands for the API server, without a socket. It has one report.
 type server struct {
-	framework.Handle
+	fwk.Handle
 	report []byte
 }
 
@@ -75,9 +76,10 @@ func main() {
 		node.SetNode(object)
 		var scores []int64
 		for _, strategy := range q.Strategies {
-			args := &config.NodeResourceTopologyMatchArgs{ScoringStrategy: strategy}
+			// Without a mode, the plugin logs a line each time.
+			args := &config.NodeResourceTopologyMatchArgs{ScoringStrategy: strategy, PreemptionMode: new(config.PreemptionDisabled)}
 			plugin := must(noderesourcetopology.New(ctx, args, &server{report: q.Report}))
-			score, status := plugin.(framework.ScorePlugin).Score(ctx, framework.NewCycleState(), q.Pod, node)
+			score, status := plugin.(fwk.ScorePlugin).Score(ctx, framework.NewCycleState(), q.Pod, node)
 			scores = append(scores, must(score, status.AsError()))
 		}
 		fingerprint := podfingerprint.NewFingerprint(len(q.Names))
