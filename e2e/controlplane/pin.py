@@ -38,7 +38,7 @@ def module_file(kubernetes: str, etcd: str) -> str:
     staged = kubernetes.replace("1.", "0.", 1)
     replaces = "\n".join(f"\t{name} => {name} v{staged}" for name in staging_modules(kubernetes))
     requires = f"\tgo.etcd.io/etcd/server/v3 v{etcd}\n\tk8s.io/kubernetes v{kubernetes}"
-    return f"module controlplane\n\ngo 1.26.0\n\nrequire (\n{requires}\n)\n\nreplace (\n{replaces}\n)\n"
+    return f"module controlplane\n\ngo 1.27.0\n\nrequire (\n{requires}\n)\n\nreplace (\n{replaces}\n)\n"
 
 
 def main() -> None:
