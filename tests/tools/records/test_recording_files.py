@@ -45,6 +45,13 @@ def test_only_the_state_of_a_recording_counts_as_objects(state: bytes) -> None:
         list(RecordingFile("file", state + manifest, limits).lines())
 
 
+def test_the_events_of_a_recording_do_not_add_up_to_the_limit_of_bytes(state: bytes) -> None:
+    limits = InputLimits(bytes=len(state) + 100)
+    assert len(list(RecordingFile("file", compress(state + b'{"stuck":[]}\n' * 100), limits).lines())) == 104
+    with pytest.raises(InputError, match=r"^file: the input exceeds the limit"):
+        list(RecordingFile("file", compress(state + b" " * 101), limits).lines())
+
+
 def test_the_file_of_a_killed_process_is_read_up_to_its_last_whole_line(state: bytes, tmp_path: Path) -> None:
     writer = SegmentWriter(tmp_path, 0, 1 << 20)
     writer.write(state + b'{"stuck":[]}\n' * 5000 + b'{"stu')

@@ -1,6 +1,6 @@
 """Counts the bytes and objects that a command reads from files, and refuses those beyond its `InputLimits`.
 
-Each file of a recording has a budget of its own, and its events do not count as objects.
+Each file of a recording has a budget of its own, and its events do not use that up.
 """
 
 from collections import Counter

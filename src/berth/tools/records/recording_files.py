@@ -44,8 +44,8 @@ class IncompleteStateError(RecordingError):
 class RecordingFile(NamedTuple):
     """One file of a recording, at the path *place*. If *data* is given, it is read instead of the file.
 
-    The *limits* apply to each file alone, because a reader holds only one in memory. Only the objects of the initial
-    state count, so a recording of many events stays readable.
+    The *limits* apply to each file alone, because a reader holds only one in memory. Only the initial state adds up,
+    and each later line must fit into the rest, so a recording of many events stays readable.
     """
 
     place: str
@@ -71,6 +71,7 @@ class RecordingFile(NamedTuple):
                         header = line
                     if not has_state or isinstance(line, ManifestLine):
                         budget.spend("objects", 1, self.place)
+                        budget.spend("bytes", len(text), self.place)
                     has_state = has_state or isinstance(line, StateEnd)
                     yield number, with_current_decision(line, header)
                     number += 1
@@ -90,8 +91,8 @@ def _whole_lines(file: IO[bytes], budget: InputBudget, place: str) -> Iterator[b
     is_packed = data.startswith(_ZSTD_START)
     while data:
         unpacked = unpacker.decompress(data) if is_packed else data
-        budget.spend("bytes", len(unpacked), place)
         for part in io.BytesIO(unpacked):
+            budget.check("bytes", len(line) + len(part), place)
             line += part
             if part.endswith(b"\n"):
                 yield bytes(line)
