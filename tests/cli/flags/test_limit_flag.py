@@ -212,3 +212,9 @@ def test_kubeconfigs_and_their_files_have_a_limit(capsys):
 def test_exhausted_memory_gives_one_line(capsys):
     assert exit_code_of(lambda: len(bytes(1 << 62))) == 1
     assert capsys.readouterr().err == "Error: out of memory; give the command more memory, or a smaller input\n"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_the_empty_rows_at_the_end_of_a_sheet_are_no_objects(encoding):
+    Path("jobs.csv").write_text("arrival,run time,cpu\r\n0s,1h,1\r\n" + ",,\r\n" * 20, encoding)
+    assert read_files(["jobs.csv"], budget=InputBudget(InputLimits(objects=10))).objects

@@ -225,7 +225,7 @@ def _read_file(
         return table_snapshot(read_sacct_json(data, name, columns, budget), name, namespace)
     is_csv = is_table(data, name)
     if is_csv:
-        budget.spend("objects", data.count(b"\n"), name)
+        budget.spend("objects", _num_rows(data), name)
     try:
         if is_csv:
             return table_snapshot(read_table(data, name, columns), name, namespace)
@@ -237,8 +237,13 @@ def _read_file(
     else:
         return None
     if not is_csv:
-        budget.spend("objects", data.count(b"\n"), name)
+        budget.spend("objects", _num_rows(data), name)
     return table_snapshot(read_sacct(data, name, columns), name, namespace)
+
+
+def _num_rows(table: bytes) -> int:
+    """Count the rows, without the empty rows that a spreadsheet may write down to its last one."""
+    return table.rstrip(b",;\t\r\n \0").count(b"\n") + 1
 
 
 def _read_manifests(data: bytes, name: str, reader: ManifestReader) -> None:
