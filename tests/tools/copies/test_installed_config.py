@@ -13,6 +13,7 @@ from testkit.fakes.listing_api import ListingApi
 
 from berth.api.json_objects import merge_patch
 from berth.cli.commands.simulate import simulate
+from berth.cli.commands.size import size
 from berth.cli.flags.copy_options import copy_options
 from berth.cli.flags.shared_flags import add_world_options
 from berth.core.config.types import API_VERSION, KIND
@@ -242,3 +243,9 @@ def test_a_user_who_may_not_read_them_notices_nothing(read, forbidden, requests)
     snapshot = read(release(), "--no-leader", forbidden=forbidden)
     assert (snapshot.config, snapshot.notes, snapshot.origin) == (None, (), "the API server")
     assert sum("kube-system" in path for path in read.api.paths) == requests
+
+
+@pytest.mark.parametrize(("flags", "is_noted"), [((), True), (("--config=default",), False)])
+def test_a_count_of_nodes_says_that_it_follows_the_deployment(flags, is_noted, capsys):
+    assert size([str(MANIFESTS), "--node=cpu=8,memory=32Gi", *flags]) == 0
+    assert ("To ignore them, add --config default." in capsys.readouterr().out) == is_noted

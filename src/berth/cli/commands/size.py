@@ -99,6 +99,9 @@ def _size(options: Namespace) -> int:
     schedulers = [key.name for key in options.assume if key.kind == SCHEDULER]
     snapshot = without_nodes(sources, objects, is_strict=options.strict_references)
     snapshot = _with_counted_jobs(snapshot, shape, scenario, is_peak=options.peak)
+    if snapshot.deployment and not options.config:
+        note = "The count follows the profiles and quotas of Berth's Deployment. To ignore them, add --config default."
+        snapshot = replace(snapshot, notes=(*snapshot.notes, note))
     effective = with_default_rules(config_of_copy(copy.rules, snapshot), schedulers, snapshot)
     snapshot, shape = in_one_domain(snapshot, shape, effective.config)
     steps = Steps(options.output)
