@@ -84,9 +84,15 @@ def test_an_export_may_have_ordinary_units(read, elapsed, memory, run_s, mib):
     assert job == ("default", 1, run_s, {"cpu": "2000m", "memory": f"{mib}Mi"})
 
 
-def test_a_point_may_group_digits_in_an_export_with_semicolons(read):
-    with pytest.raises(InputError, match=r"86\.400"):
-        read(EXPORT.replace(",", ";").format("86.400 s", "16 GB"))
+@pytest.mark.parametrize(("elapsed", "memory"), [("86.400 s", "62.50G"), ("86.400", "4G"), ("1h", "86.400 MB")])
+def test_a_point_may_group_digits_in_an_export_with_semicolons(read, elapsed, memory):
+    with pytest.raises(InputError, match=r"may separate thousands.*86\.400"):
+        read(EXPORT.replace(",", ";").format(elapsed, memory))
+
+
+def test_a_sheet_may_have_empty_rows_and_the_decimals_of_sacct(read):
+    job = the_job(read(EXPORT.replace(",", ";").format("1.5s", "7.812G") + ";;;;\n"))
+    assert job == ("default", 1, 1.5, {"cpu": "2000m", "memory": "8000Mi"})
 
 
 @pytest.mark.parametrize(

@@ -243,7 +243,7 @@ def _read_file(
 
 def _num_rows(table: bytes) -> int:
     """Count the rows, without the empty rows that a spreadsheet may write down to its last one."""
-    return table.rstrip(b",;\t\r\n \0").count(b"\n") + 1
+    return max(map(table.rstrip(b',;"\t\r\n \0').count, (b"\n", b"\r"))) + 1
 
 
 def _read_manifests(data: bytes, name: str, reader: ManifestReader) -> None:

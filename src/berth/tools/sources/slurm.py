@@ -55,6 +55,7 @@ _ELAPSED: Final = re.compile(r"(?:(\d{1,6})-)?(?:(\d{1,6}):)??(?:(\d{1,6}):)?(\d
 _MINUTES_AND_SECONDS: Final = re.compile(r"\d\d:[0-5]\d")  # as in Elapsed; in other tables, 30:00 is ambiguous
 _AMOUNT: Final = re.compile(r"(\d{1,15}(?:\.\d+)?)([KMGTP]?)([nc?]?)")
 _WITH_BYTES: Final = re.compile(r"(.*\d)\s*([KMGT])i?B?", re.IGNORECASE)  # as an export may write it: 8022.0MB
+_GROUPED_OR_DECIMAL: Final = re.compile(r"[1-9]\d{0,2}\.\d{3}(?![KMGTP][nc?]?$)\D*")  # but sacct itself writes 7.812G
 _GRES: Final = re.compile(r"\bgpu\b(?::(?!\d+(?:,|$))[^:,]+)?(?::(\d+))?")  # such as gpu, gpu:2 or gpu:v100:2
 _IN_QUOTES: Final = re.compile(r'^"(.*)"$')  # as another program may have saved it
 _MIB: Final = 2**20
@@ -83,12 +84,12 @@ def sacct_table(
 ) -> Table:
     """Convert the *records* of the file *name*, the first of which is the header. Raises `InputError`.
 
-    As in sacct, the point in ``1.500s`` is decimal. With *may_group_digits*, other cells have to show that.
+    As in sacct, the point in ``1.500s`` is decimal. With *may_group_digits*, such a value is ambiguous, and an error.
     """
     (header_line, header_place, titles), *body = records
     columns = _columns(titles, requested, header_place)
     cells, shape_errors = _cells_by_line(body, titles, columns)
-    jobs, job_errors = _jobs_by_line(cells, ";" if may_group_digits else ",")
+    jobs, job_errors = _jobs_by_line(cells, may_group_digits=may_group_digits)
     used = {each.number for each in columns.values()}
     unknown = [title for number, title in enumerate(titles, 1) if title and number not in used]
     note = f"{name} lacks whole JobIDs, so steps are told from jobs by names and times. To be sure, run {_COMMAND}"
@@ -135,14 +136,16 @@ def _cells_by_line(
     return rows, errors
 
 
-def _jobs_by_line(rows: _Rows, separator: str) -> tuple[_Rows, list[InputError]]:
+def _jobs_by_line(rows: _Rows, *, may_group_digits: bool) -> tuple[_Rows, list[InputError]]:
     """Convert the *rows* that are jobs. Return them, and the errors of the invalid ones, which are skipped."""
     jobs = {}
     errors = []
     amounts = (row[meaning] for row in rows.values() for meaning in ("run time", "memory") if meaning in row)
-    values = TableValues(amounts, separator)  # for amounts with ordinary units
+    values = TableValues(amounts, separator=",")  # for amounts with ordinary units
     for line in _lines_of_jobs(rows):
         try:
+            if may_group_digits:
+                _check_points(rows[line])
             jobs[line] = _job(rows[line], values)
         except InputError as error:
             if _text(rows[line], GPU).endswith("+"):  # sacct cuts the longest values, so all GPUs would be left out
@@ -200,6 +203,12 @@ def is_sacct(data: bytes) -> bool:
     return bool(titles & _JOB_TITLES and titles & _RESOURCE_TITLES) and _ORDINARY.isdisjoint(" ".join(titles).split())
 
 
+def _check_points(cells: Mapping[str, Cell]) -> None:
+    for meaning in ("run time", "memory"):
+        if _GROUPED_OR_DECIMAL.fullmatch(_text(cells, meaning)):
+            raise cells[meaning].fault("want a number without a point that may separate thousands")
+
+
 def _separator(header: str) -> str:
     return max("|\t;,", key=header.count)
 
@@ -220,7 +229,8 @@ def _records(table: str, name: str) -> Iterator[tuple[int, list[str]]]:
             cells = next(csv.reader([text], delimiter=separator, quotechar=None if is_plain else '"'))
         except csv.Error as error:
             raise InputError(f"{name}:{line}: want a row as sacct writes it, got {text!r:.80}: {error}") from error
-        yield line, [_IN_QUOTES.sub(r"\1", cell.strip()) for cell in cells]
+        if any(cells):  # a spreadsheet writes separators for its empty rows
+            yield line, [_IN_QUOTES.sub(r"\1", cell.strip()) for cell in cells]
 
 
 def _job(cells: Mapping[str, Cell], values: TableValues) -> dict[str, Cell]:
