@@ -1,7 +1,8 @@
-{{- if include "berth.labelValidation" . }}
 {{- with and .Values.namespaceLabel.enforce .Values.namespaceLabel.exemptResources }}
 {{- fail (printf "namespaceLabel.enforce needs an empty namespaceLabel.exemptResources, because it would reject the pods that ask for %s" (join " or " .)) }}
 {{- end }}
+{{- /* With exempt resources, enforce cannot follow, so its warnings would only hide those of the protection. */}}
+{{- if and (include "berth.labelValidation" .) (not .Values.namespaceLabel.exemptResources) }}
 {{- $policy := dict "root" . "name" "enforce-quotas" "failurePolicy" "Fail" "pods" "the pods of this namespace" }}
 {{- $label := "berth.dev/scheduler" }}
 {{- $_ := set $policy "namespaces" (dict "key" $label "operator" "In" "values" (include "berth.profileNames" . | fromJsonArray)) }}
