@@ -24,6 +24,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   annotations:
+    leaderworkerset.sigs.k8s.io/leader-address: job-0.job.vision
     leaderworkerset.sigs.k8s.io/leader-name: job-0
     leaderworkerset.sigs.k8s.io/size: '2'
     scheduling.k8s.io/group-name: job-0-x0

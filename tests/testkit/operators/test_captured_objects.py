@@ -27,7 +27,7 @@ NOT_SIMULATED = {
         "statefulset.kubernetes.io/": "pod-name",
         "jobset.sigs.k8s.io/": "global-replicas group-name group-replicas job-global-index job-group-index job-index "
         "job-key jobset-name jobset-uid priority replicatedjob-name replicatedjob-replicas restart-attempt",
-        "leaderworkerset.sigs.k8s.io/": "group-key leader-name template-revision-hash",
+        "leaderworkerset.sigs.k8s.io/": "group-key leader-address leader-name template-revision-hash",
         "ray.io/": "cluster ft-enabled identifier is-ray-node kuberay-version originated-from-cr-name "
         "originated-from-crd upgrade-strategy-recreate-hash",
     }.items()
