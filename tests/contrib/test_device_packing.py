@@ -80,6 +80,14 @@ def test_pods_without_gpus_avoid_their_nodes_and_are_not_packed_elsewhere():
     assert best(world, job("web", 0, 12)) == {"small", "large"}
 
 
+@pytest.mark.parametrize("count", [3, 100, 300])
+def test_nodes_that_are_too_small_do_not_drive_a_pod_without_gpus_to_the_gpus(count):
+    small = [a_node(f"small-{i}", cpu=f"{100 + i}m") for i in range(count)]
+    gpus = [node(f"gpus-{i}", 2, 64 + i) for i in range(count)]
+    world = packing(*gpus, *small, a_node("large", cpu="32"), waiting("job", cpu=1))
+    assert best(world, job("web", 0, 30)) == {"large"}
+
+
 def test_pods_without_gpus_can_be_left_to_the_other_scores():
     world = packing(node("a", 8), node("b", 8), job("first", on="a"), onlyPodsWithDevices=True)
     assert (world.place(job("web", 0)).node, world.place(job("second")).node) == ("b", "a")

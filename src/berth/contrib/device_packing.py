@@ -69,6 +69,7 @@ class _Shapes:
         copies = np.minimum(resources.cpu / self.cpu, resources.memory / self.memory)
         choice = choice.take(self.need, axis=0)
         choice *= (copies >= 1) & selected.take(self.selection, axis=0)
+        np.maximum(copies, 0, out=copies)  # the node that stands for all without free devices may not fit the pod
         copies *= size.take(self.need, axis=0)
         return choice, np.minimum(choice, copies, out=copies)
 
@@ -159,12 +160,7 @@ class DevicePacking(Plugin):
                 np.concatenate([selected.take(now, axis=1), old.selected.take(past, axis=1)], axis=1),
             )
 
-        asked = np.concatenate([keys.take(current), old.keys.take(changed)])
-        # Nodes without free devices share one column. Their loss depends on whether the state that stands for them has
-        # CPU and memory for the pod, so it cannot be cached by state. A pod without devices nearly always meets them.
-        effects = self._cache.of(own, asked, calculate) if self._need(own) else None
-        if effects is None or not effects.free[0].take(effects.column_of[:count]).all():
-            effects = calculate(np.arange(len(asked)))
+        effects = self._cache.of(own, np.concatenate([keys.take(current), old.keys.take(changed)]), calculate)
         added, removed = effects.usable.take(effects.column_of[count:].reshape(2, -1), axis=1).sum(axis=2).T
         supply = self._supply = _Supply(version, keys, states, selected, old.amounts + added - removed)
 
