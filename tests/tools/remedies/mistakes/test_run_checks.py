@@ -47,7 +47,7 @@ HOLDER = existing(a_pod("holder", nodeName="g", containers=ONE_GPU), phase="Runn
 FIRST_LINES = {
     "a plugin is down": (
         [node_with({GPU: "0"}, {GPU: "4"}), asking({GPU: "2"}, replicas=2)],
-        f"g has 4 {GPU}, but offers none, because its device plugin is down or reports faults; what helps: fix the",
+        f"node g has 4 {GPU}, but offers none, because its device plugin is down or reports faults; what helps: fix",
     ),
     "a plugin crashes before it has offered anything": (
         [
@@ -67,7 +67,7 @@ FIRST_LINES = {
     ),
     "one device is unhealthy": (
         [node_with({"a.b/fpga": "7"}, {"a.b/fpga": "8"}), asking({"a.b/fpga": "8"})],
-        "g has 8 a.b/fpga, but offers only 7, because",
+        "node g has 8 a.b/fpga, but offers only 7, because",
     ),
     "the capacity would not be enough either": (
         [node_with({GPU: "0"}, {GPU: "1"}), asking({GPU: "2"})],
@@ -75,7 +75,7 @@ FIRST_LINES = {
     ),
     "only a label shows the hardware": (
         [a_node("g", labels={f"{GPU}.present": "true"}), asking({GPU: "1"})],
-        f"g has the label {GPU}.present=true, but offers no {GPU}; next step: check the driver and the device plugin",
+        f"node g has the label {GPU}.present=true, but offers no {GPU}; next step: check the driver",
     ),
     "the plugin has been gone for long": ([node_with({GPU: "0"}), asking({GPU: "1"})], "g has had a device plugin"),
     "the largest free slice": (

@@ -57,7 +57,7 @@ def devices_not_offered(case: Case) -> Iterator[Mistake]:
         if signs := [(table.name(row), sign) for row in empty if (sign := _sign_of(table.node(row), resource))]:
             name, sign = signs[0]
             advice = f"check the driver and the device plugin for {resource} on {listed(name for name, _ in signs)}"
-            yield Mistake(f"{name} {sign}, but offers no {resource}", advice, resource=resource)
+            yield Mistake(f"node {name} {sign}, but offers no {resource}", advice, resource=resource)
 
 
 def failing_plugin(case: Case) -> Iterator[Mistake]:
@@ -123,7 +123,7 @@ def _of_unhealthy(case: Case, resource: str, nodes: list[JsonObject]) -> Mistake
     names = [each["metadata"]["name"] for each in nodes]
     offered = _amount(nodes[0], "allocatable", resource)
     has = amount_text(resource, _amount(nodes[0], "capacity", resource))
-    clause = f"{names[0]} has {has}, but offers {f'only {offered}' if offered else 'none'}"
+    clause = f"node {names[0]} has {has}, but offers {f'only {offered}' if offered else 'none'}"
     clause += ", because its device plugin is down or reports faults"
     if len(names) > 1:
         clause += f" (as on {counted(len(names) - 1, 'other node')})"
