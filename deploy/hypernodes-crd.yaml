@@ -5,7 +5,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   annotations:
     argocd.argoproj.io/sync-options: Prune=false
 spec:

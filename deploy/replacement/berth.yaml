@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   maxUnavailable: 1
   selector:
@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 automountServiceAccountToken: false
 ---
 apiVersion: v1
@@ -34,7 +34,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -44,7 +44,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 data:
   config.yaml: |
     apiVersion: kubescheduler.config.k8s.io/v1
@@ -66,7 +66,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 rules:
   # The state of the cluster. If the answer to a binding is lost, the pod is read by its name.
   - apiGroups: [""]
@@ -131,7 +131,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -149,7 +149,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 rules:
   # Leader election. The right to create cannot be limited to one name.
   - apiGroups: [coordination.k8s.io]
@@ -177,7 +177,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -196,7 +196,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -214,7 +214,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   # Metrics differ from replica to replica, so there is no address that stands for all of them.
   clusterIP: None
@@ -234,7 +234,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   replicas: 2
   strategy:
@@ -270,7 +270,7 @@ spec:
           operator: Exists
       containers:
         - name: berth
-          image: "berth:0.10.0"
+          image: "berth:0.11.0"
           imagePullPolicy: IfNotPresent
           args:
             - --config=/etc/berth/config.yaml
@@ -339,7 +339,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -381,7 +381,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   policyName: kube-system.berth.caller
   validationActions: [Deny]

@@ -11,4 +11,4 @@ modules `berth.v1` and `berth.testing`. To learn the internals, read ``ARCHITECT
 - `cli`: the commands.
 """
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"

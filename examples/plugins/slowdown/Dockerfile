@@ -1,5 +1,5 @@
 ARG PACKAGES=python:3.14-slim-trixie
-ARG BERTH=berth:0.10.0
+ARG BERTH=berth:0.11.0
 
 # Berth's image has no pip. The model is trained here, because its file suits only the version that has written it.
 FROM ${PACKAGES} AS plugin
