@@ -119,8 +119,8 @@ class Bindings:
         running: the pods whose binding cycles are in progress.
         others: the coordination with other schedulers that bind pods to the same nodes.
         in_pre_bind: by pod, the cancellable task that waits for other schedulers or runs the PreBind plugins.
-        before_bind: for each gang member that has not reached Bind, a callback that removes the member from the gang's
-            binding. Its argument is the failure message.
+        before_bind: for each assumed gang member that is not in or past Bind, a callback that removes the member from
+            the gang's binding. Its argument is the failure message.
     """
 
     def __init__(self, core: CoreState, others: OtherSchedulers, hooks: BatchHooks) -> None:
@@ -181,9 +181,13 @@ class Bindings:
 
         Returns False, and cancels nothing, if the pod is in none of these states.
         """
-        if remove_member := self.before_bind.pop(uid, None):
+        if remove_member := self.before_bind.get(uid):
             remove_member(reason)
             return True
+        return self.cancel_step(uid, reason)
+
+    def cancel_step(self, uid: PodUid, reason: str) -> bool:
+        """Abort a pod's PreBind plugins or its wait for other schedulers. Return False if neither is in progress."""
         task = self.in_pre_bind.get(uid)
         if task is None or task.is_done:
             return False
@@ -334,7 +338,7 @@ class Bindings:
         return status
 
     async def _cancellable(self, placement: AssumedPod, task: Task[Status]) -> Status:
-        """Await one step of a pod's binding cycle, such as PreBind, and let `cancel_pre_bind` abort that step.
+        """Await one step of a pod's binding cycle, such as PreBind, and let `cancel_step` abort that step.
 
         Return the status of the step, or an error with the reason for the cancellation.
         """

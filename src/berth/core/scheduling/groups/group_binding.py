@@ -341,6 +341,7 @@ class GroupBinding:
                     self._on_bind_result(member, await self._bindings.bind(placement))
         except Exception as fault:  # noqa: BLE001 - the group must not stay assumed
             self._fail(member, Failure(unexpected(placement, fault)))
+        self._bindings.before_bind.pop(member.entry.uid, None)
         if member.failure is None:
             self._bindings.succeeded(member.entry, placement, start_s)
         else:
@@ -414,7 +415,7 @@ class GroupBinding:
         self._move(member, _Stage.RELEASED)
         if waiting := self._core.waiting.get(member.entry.uid):
             waiting.preempt("", failure.status.message)
-        self._bindings.cancel_pre_bind(member.entry.uid, failure.status.message)
+        self._bindings.cancel_step(member.entry.uid, failure.status.message)
 
     def _allow_cancellation(self, member: _Member) -> None:
         """Register a callback that cancels the member's binding before Bind, for example if it is preempted."""
@@ -428,10 +429,12 @@ class GroupBinding:
         if not old[key]:
             del old[key]
         self._enter(member, stage)
-        if stage is _Stage.REFUSED:
+        # A released member stays assumed until its task ends. A preemptor must not delete it meanwhile.
+        if stage in (_Stage.REFUSED, _Stage.RELEASED):
             self._allow_cancellation(member)
-        elif stage in (_Stage.BINDING, _Stage.RELEASED):
+        elif stage is _Stage.BINDING:
             self._bindings.before_bind.pop(uid, None)
+        if stage in (_Stage.BINDING, _Stage.RELEASED):
             self._tasks.resolve(member.resume, None)
         self._wake()
 
