@@ -15,6 +15,7 @@ class ProfileFault(NamedTuple):
     profile: JsonObject
     culprit: str = ""  # the filter or the scoring strategy that the report must name, however few decisions change
     extender_verb: str = ""
+    is_slight: bool = False  # it changes scores no more than stale image counts do, so the run may be inconclusive
 
 
 def _weight(plugin: str, weight: int) -> JsonObject:
@@ -43,7 +44,7 @@ FAULTS = {
     "fit-weight": ProfileFault(_weight("NodeResourcesFit", 4)),
     "image-weight": ProfileFault(_weight("ImageLocality", 10)),
     "no-image-score": ProfileFault(_without("ImageLocality")),
-    "no-balance-score": ProfileFault(_without("NodeResourcesBalancedAllocation")),
+    "no-balance-score": ProfileFault(_without("NodeResourcesBalancedAllocation"), is_slight=True),
     "no-fit-score": ProfileFault(_without("NodeResourcesFit")),
     "no-scores": ProfileFault(_without("*")),
     "zone-spreading": ProfileFault(

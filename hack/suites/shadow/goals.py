@@ -32,6 +32,8 @@ def _allowed_codes(fault: str, num_nodes: int, changed_share: float) -> tuple[in
         return (DIFFERS,)
     if num_nodes > _MOST_UNSAMPLED_NODES:
         return (1, DIFFERS) if changed_share >= _CLEAR_SHARE_IF_SAMPLED else ()
+    if FAULTS[fault].is_slight:
+        return (1, DIFFERS) if changed_share >= _CLEAR_SHARE else ()
     return (DIFFERS,) if changed_share >= _CLEAR_SHARE or FAULTS[fault].extender_verb else ()
 
 

@@ -303,8 +303,8 @@ def test_a_stale_count_cannot_explain_a_missing_image_score():
     assert causes(script.report()) == [(Verdict.DIFFERS, Reason.SCORE, "ImageLocality", 1)]
 
 
-@pytest.mark.parametrize("is_refreshed", [False, True], ids=["stale", "refreshed by a binding"])
-def test_image_locality_is_harmless_only_while_the_counts_can_be_stale(is_refreshed):
+def with_stale_image_count():
+    """The node `pulled` beats `empty` for the image `app:1`, unless its count of that image is stale."""
     images = [(["app:1"], 900 * 2**20)]
     size = {"cpu": "10", "memory": "10Gi"}
     load = a_pod("load", cpu="4", memory="4Gi", on="pulled")  # costs more than half of the image's points
@@ -316,6 +316,12 @@ def test_image_locality_is_harmless_only_while_the_counts_can_be_stale(is_refres
     script = Script(*nodes, load)
     script.take(a_node("cordoned", unschedulable=True, images=images))
     script.wait(QUIET_S)
+    return script
+
+
+@pytest.mark.parametrize("is_refreshed", [False, True], ids=["stale", "refreshed by a binding"])
+def test_image_locality_is_harmless_only_while_the_counts_can_be_stale(is_refreshed):
+    script = with_stale_image_count()
     if is_refreshed:
         script.bind(a_pod("other", node_selector={"pulled": "yes"}), "pulled")
     script.bind(a_pod(containers=[a_container(image="app:1")]), "empty")
@@ -323,6 +329,18 @@ def test_image_locality_is_harmless_only_while_the_counts_can_be_stale(is_refres
     assert causes(script.report()) == [
         (Verdict.DIFFERS, Reason.SCORE, "ImageLocality", 1) if is_refreshed else harmless
     ]
+
+
+@pytest.mark.parametrize(("excused", "agreeing", "is_inconclusive"), [(9, 0, False), (10, 189, True), (10, 190, False)])
+def test_many_decisions_that_only_stale_image_counts_explain_are_inconclusive(excused, agreeing, is_inconclusive):
+    script = with_stale_image_count()
+    for number in range(excused + agreeing):
+        pod = a_pod(f"p{number}", containers=[a_container(image="app:1" if number < excused else "other:1")])
+        script.bind(pod, "empty")
+        script.take(bound(pod, "empty"), is_deleted=True)
+    report = script.report()
+    assert (report.total.harmless, report.total.agreeing) == (excused, agreeing)
+    assert any("outdated image counts" in each for each in report.inconclusive) == is_inconclusive
 
 
 @pytest.mark.parametrize(

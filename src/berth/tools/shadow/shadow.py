@@ -42,6 +42,10 @@ _LONGEST_QUEUE_S: Final = 300.0  # how long events are kept for a new pod that k
 _RECOVERY_S: Final = 60.0  # kube-scheduler's own watches back off for up to this long after an outage
 _LAST_EVENTS_S: Final = 2.0  # the consequences of a decision, such as evictions, may come this much later
 _MANY_SAMPLED: Final = 0.05  # of the bindings; without sampling, a run finds a difference that changes so many
+# Stale image counts alone explain up to 4% of the decisions while nodes pull images. They also excuse any real
+# difference of a few points.
+_MOST_STALE_COUNTS: Final = 0.05
+_FEW_STALE_COUNTS: Final = 10  # fewer can be chance in a short run
 
 
 class Shadow:
@@ -281,6 +285,12 @@ class Shadow:
         total = self.total
         if total.has_many_undecided:
             yield f"{total.undecided} of {total.compared} decisions are undecided, which can hide real differences."
+        excused = sum(each.count for each in self._tally.causes() if each.reason is Reason.IMAGE_COUNTS)
+        if excused >= _FEW_STALE_COUNTS and excused > _MOST_STALE_COUNTS * total.compared:
+            yield (
+                f"Only outdated image counts explain {excused} of {total.compared} decisions, and they can hide a "
+                "small difference in the scores. Run the command for longer, or when nodes pull fewer new images."
+            )
         if (test := self._sampling.result()) and not test.is_explained:
             yield (
                 "Sampling does not explain the chosen nodes, so kube-scheduler probably has another configuration. "

@@ -44,3 +44,7 @@ def test_missed_goals(exit_code, report, fault, missed):
 def test_a_difference_that_changes_many_decisions_must_be_found(nodes, changed_share, passing_codes):
     report = a_report(nodes=nodes)
     assert [it for it in (0, 1, 3) if not missed_goals(it, report, "fit-weight", changed_share)] == passing_codes
+
+
+def test_a_slight_difference_that_changes_many_decisions_must_not_pass():
+    assert [it for it in (0, 1, 3) if not missed_goals(it, a_report(), "no-balance-score", 0.05)] == [1, 3]
