@@ -60,6 +60,7 @@ json_values = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(st.sampled_from([*TYPES.values()]), json_values)
 def test_json_of_another_shape_is_refused_and_nothing_else_happens(kind: type[Any], value: Any) -> None:
     try:

@@ -34,6 +34,7 @@ def subcommands():
             yield from (f"{command} {name}" for name, each in choices.items() if isinstance(each, ArgumentParser))
 
 
+@pytest.mark.slow
 def test_no_help_and_no_version_imports_numpy():
     commands = [*COMMANDS, "why", *subcommands()]
     assert {"config diff", "plugin new"} <= set(commands)

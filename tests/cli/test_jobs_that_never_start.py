@@ -93,6 +93,7 @@ def test_the_answer_names_the_gpus_that_idle_while_a_member_waits(run):
     assert "so 8 GPUs may be idle" in run("explain", "b", objects=[GROUP, *members])[1]
 
 
+@pytest.mark.slow
 def test_a_smaller_request_lowers_the_min_resources_that_kuberay_writes(run):
     group = merge_patch(GROUP, {"spec": {"minResources": {GPU: 24}}})
     large = [{"name": "main", "image": "a", "resources": {"limits": {GPU: 12}}}]

@@ -233,6 +233,7 @@ def test_after_a_node_has_failed_why_offers_to_start_the_job_in_a_rack_that_has_
     assert "restart" not in by_kind(why(*NODES[:-2], *objects, profile=BY_LABELS))
 
 
+@pytest.mark.slow
 def test_a_job_is_suspended_for_that_because_deleted_pods_would_count_as_failures(why):
     group, waiting, *others = gang(3)
     owner = {"apiVersion": "batch/v1", "kind": "Job", "name": "train", "uid": "train", "controller": True}

@@ -103,7 +103,7 @@ CASES = {
 }  # fmt: skip
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(("manifests", "existing", "most", "restarts"), CASES.values(), ids=CASES)
 def test_the_printed_edit_places_all_pods_and_one_unit_more_does_not(why, manifests, existing, most, restarts):
     output = why(manifests, existing, "--all", "-owide")
@@ -118,16 +118,19 @@ def test_the_printed_edit_places_all_pods_and_one_unit_more_does_not(why, manife
     assert restarts or "maxUnavailable" not in output
 
 
+@pytest.mark.slow
 def test_a_remedy_for_the_cluster_keeps_its_commands(why):
     output = why([workload("Deployment", "1500m", 2)], [pod("other", "800m", nodeName="a")], "--all", "-owide")
     assert "$ kubectl patch pod/other -n default --subresource resize" in output
 
 
+@pytest.mark.slow
 def test_a_move_names_the_workload_because_the_name_of_its_pod_is_not_known_yet(why):
     small = [workload("Deployment", "500m", 2, name="small")]
     assert "--make-room=deployment/web" in why([workload("Deployment", "1800m", 1)], small, "-owide")
 
 
+@pytest.mark.slow
 def test_a_daemon_set_is_kept_off_a_node_in_the_file(why):
     manifests = [workload("DaemonSet", "1500m")]
     remedies = printed_remedies(why(manifests, [pod("other", "800m", nodeName="a")], "--all", "-owide"))

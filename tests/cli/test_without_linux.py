@@ -32,7 +32,7 @@ sys.exit(main())
 """
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(
     ("line", "shown"),
     [

@@ -245,6 +245,7 @@ def fast_collections():
     gc.unfreeze()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("small_caches", "fast_collections")
 @pytest.mark.parametrize(
     ("queues_from", "config", "deletes"),

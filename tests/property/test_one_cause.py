@@ -83,7 +83,7 @@ def a_cluster(chance):
     return world.snapshot().objects
 
 
-@pytest.mark.sampled(all_in_ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(int(os.environ.get("CAUSE_SEEDS", "2"))))
 def test_each_pod_has_one_cause(seed, monkeypatch):
     clock = count(0, LOOK_S)

@@ -274,6 +274,7 @@ def test_bad_flags(tmp_path, capsys, flags, message):
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_the_list_of_commands_imports_neither_numpy_nor_the_core():
     script = "import sys; from berth.cli.main import main; main(['--help']); print(*sys.modules)"
     words = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()

@@ -57,6 +57,7 @@ def test_a_reclaim_evicts_nobody_for_a_broken_daemon_set(is_gang, cpu):
     assert (placed(world, pods), len(world.evicted)) == (pods, cpu * len(pods))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_gang", [False, True], ids=["a pod", "a gang"])
 @pytest.mark.parametrize("change", [a_daemon_set(generation=2), a_daemon_set("other")], ids=["edited", "added"])
 def test_a_job_keeps_its_drained_nodes_during_a_wait(change, is_gang):
@@ -93,6 +94,7 @@ def test_a_new_leader_reserves_nodes_during_its_first_wait():
     assert placed(world, [*members, *later]) == members
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_reports")
 @pytest.mark.parametrize("run_s", [15, 2 * 86400], ids=["it crashes forever", "it runs for days"])
 def test_a_gang_waits_for_a_broken_daemon_set_only_at_its_first_start(run_s):
@@ -107,6 +109,7 @@ def test_a_gang_waits_for_a_broken_daemon_set_only_at_its_first_start(run_s):
         world.advance(15)
 
 
+@pytest.mark.slow
 def test_a_rollout_gets_its_room_beside_a_job_that_never_ends():
     endless = [a_pod(f"e-{name}", namespace="owner", cpu="3", on=name) for name in NODES]
     world = world_of(a_daemon_set(), *map(a_daemon_pod, NODES), *endless)

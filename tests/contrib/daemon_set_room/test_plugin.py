@@ -113,6 +113,7 @@ def test_the_room_of_a_deleted_daemon_set_is_free_at_once():
     assert nodes_of(world, [WHOLE]) == ["n1"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_reports")
 def test_a_broken_daemon_set_delays_only_the_first_of_four_jobs():
     world = world_of(a_daemon_set(), node(), WHOLE)
@@ -190,6 +191,7 @@ def test_the_pod_of_a_healthy_daemon_set_does_not_end_the_pause_for_a_broken_one
         assert not keeps_room(world)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_reports")
 @pytest.mark.parametrize("is_idle", [False, True], ids=["in a busy cluster", "after days without an attempt"])
 def test_a_pod_that_is_deleted_days_later_gets_room_each_time(is_idle):
@@ -259,6 +261,7 @@ def test_a_preemptor_evicts_nobody_for_a_daemon_set_of_higher_priority(cpu):
     assert (nodes_of(world, [a_pod()]), len(world.evicted)) == (["n1"], cpu)
 
 
+@pytest.mark.slow
 def test_a_gang_that_could_preempt_neither_evicts_for_the_room_nor_takes_it():
     members = [a_pod(f"m{number}", cpu="1", group="job") for number in range(3)]
     low = a_pod("low", cpu="1", on="n1", priority=-1)
@@ -287,6 +290,7 @@ def test_a_nominated_pod_counts_once(nominee, is_placed):
     assert (world.place(a_pod(cpu="3")).node == "n1") == is_placed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [6, 8], ids=["it fits beside the room", "it needs the room"])
 def test_a_gang_leaves_the_room_and_starts_as_a_whole(size):
     members = [a_pod(f"m{number}", cpu="1", group="job") for number in range(size)]

@@ -46,6 +46,7 @@ def replayed(tmp_path, capsys):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "objects",
     [

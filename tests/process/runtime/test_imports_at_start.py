@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 OPTIONAL = {
     "aiohttp",  # extenders, the sandbox
     "cel_expr_python",  # selectors of devices
@@ -32,6 +34,7 @@ print(*sys.modules)
 """
 
 
+@pytest.mark.slow
 def test_no_optional_package_is_imported() -> None:
     run = subprocess.run([sys.executable, "-c", START], capture_output=True, text=True, check=True)
     imported = set(run.stdout.split())

@@ -88,6 +88,7 @@ async def test_the_old_scheduler_is_freed(running):
         assert sum(isinstance(each, Process) for each in gc.get_objects()) <= before + 1
 
 
+@pytest.mark.slow
 async def test_a_restart_for_an_upgrade_names_the_version(running, caplog):
     async with running([OLD, NEW]):
         assert f"starting again, with the rules for the API server's version {NEW}" in caplog.messages

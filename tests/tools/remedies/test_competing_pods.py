@@ -119,6 +119,7 @@ def test_a_pod_that_would_preempt_on_an_uncordoned_node_is_queued():
     assert affected(world, Reach({"n"}), {**world.get("Node", "", "n"), "spec": {}}) == ["urgent"]
 
 
+@pytest.mark.slow
 def test_a_pod_that_fits_into_what_a_rollout_frees_is_queued(monkeypatch):
     world = ended(a_node("n", cpu="4"), a_workload("Deployment", "web", cpu="3", replicas=2))
     world.apply(a_pod("other", cpu="2"))
@@ -128,6 +129,7 @@ def test_a_pod_that_fits_into_what_a_rollout_frees_is_queued(monkeypatch):
     assert queued_beside(world, monkeypatch) == {"other"}
 
 
+@pytest.mark.slow
 def test_no_move_is_offered_if_a_pod_that_tolerates_the_hold_takes_the_freed_node():
     def moves(tolerations):
         web = a_workload("Deployment", "web", cpu="1500m", replicas=2)

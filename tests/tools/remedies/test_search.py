@@ -51,7 +51,7 @@ def test_each_cause_has_its_remedies(name: str) -> None:
     assert _texts(world_of(*case.objects)) == case.texts
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("name", gang_cases(CustomGroups()))
 @pytest.mark.parametrize("form", [BuiltInGroups(), CustomGroups()], ids=["built-in", "custom"])
 def test_a_remedy_places_the_whole_gang(form: BuiltInGroups | CustomGroups, name: str) -> None:

@@ -102,6 +102,7 @@ def test_the_busy_example_has_its_own_dates_and_reserved_gpus(output):
     assert output == "json" or ("0 (+6 reserved)" in text and "has 6 free" not in text)
 
 
+@pytest.mark.slow
 def test_the_page_of_a_drain_begins_as_its_text_does():
     text = printed("example --drain node-03")
     opening = " ".join(text.splitlines()[:2])

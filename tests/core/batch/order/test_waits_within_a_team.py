@@ -42,6 +42,7 @@ class Cluster(FailureStage):
         return {job.team for job in self.victims}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("patch", "starts"),
     [

@@ -269,7 +269,7 @@ def test_a_request_that_a_webhook_has_raised_is_not_written_into_the_template():
     assert not any(each.startswith("kubectl patch") for each in found.remedies[0].commands)
 
 
-@pytest.mark.sampled(all_in_ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize(("budgets", "kind"), [((), "drop+restart"), ([a_budget("p", minAvailable=1)], "drop+node")])
 def test_a_running_pod_with_the_old_anti_affinity_is_recreated_if_its_budget_allows(budgets, kind, caplog):
     apart = {"affinity": keep_apart_from("p", HOST)}

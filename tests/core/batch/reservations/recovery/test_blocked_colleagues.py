@@ -106,6 +106,7 @@ def test_two_gangs_yield_to_a_job_that_needs_the_nodes_of_both(kind, queue):
     stage.cluster.validate()
 
 
+@pytest.mark.slow
 def test_a_gang_does_not_count_on_the_nodes_of_one_that_has_been_fixed():
     stage, (fixed, broken) = sweep(JobSet)
     stage.play(400)

@@ -89,6 +89,7 @@ def looping(kind=IndexedJob, **fields):
     return stage, gang
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [IndexedJob, JobSet])
 def test_a_looping_gang_loses_its_nodes_and_does_not_reclaim(kind):
     stage, gang = looping(kind)
@@ -158,6 +159,7 @@ def test_a_new_leader_knows_that_a_running_gang_has_worked():
     assert (gang.works(), colleague.works()) == (True, False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [IndexedJob, JobSet])
 def test_five_gangs_with_a_typo_delay_a_colleague_by_under_half_an_hour(kind):
     stage = FailureStage(failure_config(preempts=True), 2, {"a": 2})
