@@ -12,6 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.meta import PodUid
+from berth.api.pod import Pod
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.group_specs import GroupKey
 from berth.core.cluster.pods import PodInfo
@@ -97,8 +98,16 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         return self.first or self.members[0]
 
     @property
+    def pod(self) -> Pod:
+        return (self.members[0] if self.members else self.info).pod  # `members` is empty before the first attempt
+
+    @property
     def profile(self) -> str:
-        return (self.members[0] if self.members else self.info).pod.spec.scheduler_name  # empty before an attempt
+        return self.pod.spec.scheduler_name
+
+    @property
+    def is_resize(self) -> bool:
+        return False  # each member is resized alone
 
     @property
     def sort_info(self) -> PodInfo:

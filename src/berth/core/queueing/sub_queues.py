@@ -304,8 +304,7 @@ class SubQueues:
     def count_rejected(self, entry: QueueEntry, sign: int) -> None:
         """Add an entry's pods to the metric of unschedulable pods per plugin, or subtract them if *sign* is -1."""
         for plugin in entry.rejecting_plugins:
-            profile = entry.members[0].pod.spec.scheduler_name
-            self._observer.unschedulable_changed(plugin, profile, sign * len(entry.members))
+            self._observer.unschedulable_changed(plugin, entry.profile, sign * len(entry.members))
 
     def forget_rejection(self, entry: QueueEntry) -> None:
         self.count_rejected(entry, -1)
