@@ -23,4 +23,4 @@ def build_image(base: str, archive: Path) -> None:
         shutil.copy2(image.ROOT / "requirements.lock", folder)
         # Right after a release, the code is the same. The label still gives this image an ID of its own.
         label = f"--label=org.opencontainers.image.revision={COMMIT}"
-        image.build(IMAGE, "", base, archive, ["--quiet", label], Path(folder), is_python_in_base=True)
+        image.build(IMAGE, "", base, archive, ["--quiet", label], Path(folder))

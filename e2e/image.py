@@ -113,19 +113,15 @@ def build(
     archive: Path | None,
     more: Sequence[str] = (),
     source: Path = ROOT,
-    *,
-    is_python_in_base: bool = False,
 ) -> None:
     """Build *image* from the checkout *source*, and write it to *archive*, if that is given.
 
-    Empty strings stand for the defaults. With *is_python_in_base*, a base from Debian has Python.
+    Empty strings stand for the defaults.
     """
     engine = working_engine()
     arguments = {"VERSION": version()}
     if base == DEBIAN:
         arguments |= debian_bases(engine, platform.removeprefix("linux/") or run("dpkg", "--print-architecture"))
-        if is_python_in_base:
-            arguments["BASE"] = arguments["PACKAGES"]
     elif base:
         arguments["BASE"] = base
     command = [engine, *shlex.split(ENGINES[engine].build), f"--tag={image}", *more]

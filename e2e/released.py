@@ -11,7 +11,7 @@ from pathlib import Path
 
 from e2e.image import ROOT
 
-LAST = "f713d47"
+LAST = "0de63bb"
 """The commit of the last release."""
 _TEST_TOOLS = ("pytest", "hypothesis", "trustme")
 """How their names begin. The other tools of developers would double the size of an environment."""

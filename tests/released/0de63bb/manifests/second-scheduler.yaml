@@ -1,3 +1,13 @@
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: "berth-placeholders"
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+    pod-security.kubernetes.io/enforce: restricted
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -6,13 +16,25 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: berth
       app.kubernetes.io/instance: berth
+---
+# Commands send the leader a token of this account, instead of the user's own. Bind no role to the account.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: berth-caller
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -22,7 +44,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -32,7 +54,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 data:
   config.yaml: |
     apiVersion: kubescheduler.config.k8s.io/v1
@@ -42,10 +64,10 @@ data:
     kind: KubeSchedulerConfiguration
     leaderElection:
       leaderElect: true
-      resourceName: kube-scheduler
+      resourceName: berth
       resourceNamespace: kube-system
     profiles:
-    - schedulerName: default-scheduler
+    - schedulerName: berth
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -54,7 +76,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 rules:
   # The state of the cluster. If the answer to a binding is lost, the pod is read by its name.
   - apiGroups: [""]
@@ -119,7 +141,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -132,12 +154,27 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
+  name: berth-placeholders
+  namespace: "berth-placeholders"
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+rules:
+  # Beside another scheduler: placeholders, in their namespace only.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [create, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
   name: berth-leader-election
   namespace: kube-system
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 rules:
   # Leader election. The right to create cannot be limited to one name.
   - apiGroups: [coordination.k8s.io]
@@ -145,12 +182,35 @@ rules:
     verbs: [create]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [kube-scheduler]
+    resourceNames: [berth]
     verbs: [get, update]
+  # Checking, by a dry run, that nobody can get a caller token in another user's name.
+  - apiGroups: [""]
+    resources: [serviceaccounts/token]
+    resourceNames: [berth-caller]
+    verbs: [create]
   # Events about a new leader, and about reloads of the configuration.
   - apiGroups: [""]
     resources: [events]
     verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: berth-placeholders
+  namespace: "berth-placeholders"
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: berth-placeholders
+subjects:
+  - kind: ServiceAccount
+    name: berth
+    namespace: kube-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -160,7 +220,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -179,7 +239,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -197,7 +257,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   # Metrics differ from replica to replica, so there is no address that stands for all of them.
   clusterIP: None
@@ -217,14 +277,14 @@ metadata:
   labels:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   replicas: 2
   strategy:
     rollingUpdate:
       # In replacement mode there may be no node for one more, and no other scheduler to place it.
-      maxSurge: 0
-      maxUnavailable: 1
+      maxSurge: 1
+      maxUnavailable: 0
   selector:
     matchLabels:
       app.kubernetes.io/name: berth
@@ -237,7 +297,7 @@ spec:
         berth.dev/own-pod: "true"
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
-        checksum/config: 3e57d088cb729ed8f721e71591d76eaf8c3d408f9101fb13d093e832ab30f6fc
+        checksum/config: 17c798cde65993c64c41bda1f55b92b577a8d9f79470968f9e6cdf8cd875bc28
     spec:
       serviceAccountName: berth
       priorityClassName: system-cluster-critical
@@ -251,16 +311,13 @@ spec:
         - effect: NoSchedule
           key: node-role.kubernetes.io/control-plane
           operator: Exists
-        - effect: NoSchedule
-          key: status-taint.cluster-autoscaler.kubernetes.io/berth-hold
-          operator: Exists
       containers:
         - name: berth
-          image: "berth:0.10.0"
+          image: "berth:0.11.0"
           imagePullPolicy: IfNotPresent
           args:
             - --config=/etc/berth/config.yaml
-            - --placeholder-namespace=
+            - --placeholder-namespace=berth-placeholders
           ports:
             - name: https
               containerPort: 10259
@@ -309,9 +366,106 @@ spec:
             name: berth
       affinity:
         podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: berth
-                  app.kubernetes.io/instance: berth
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: berth
+                    app.kubernetes.io/instance: berth
+---
+# The audiences of such a token must name a leader, and exactly the user who requests it. So the API server rejects
+# the token, and the leader knows who asks.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: kube-system.berth.caller
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: "kube-system"
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [serviceaccounts/token]
+        resourceNames: [berth-caller]
+  variables:
+    - name: audiences
+      expression: object.spec.audiences
+    - name: user
+      expression: >-
+        ["user:" + request.userInfo.username, "uid:" + request.userInfo.?uid.orValue("")] +
+        request.userInfo.?groups.orValue([]).map(group, "group:" + group)
+    - name: extra
+      expression: >-
+        request.userInfo.?extra.orValue({}).map(key,
+        request.userInfo.extra[key].map(value, "extra:" + key + " " + value))
+  validations:
+    # The leader recognizes this policy by its message.
+    - message: a token of this account must name Berth's leader and the requesting user, and last ten minutes
+      expression: >-
+        object.spec.expirationSeconds == 600 &&
+        variables.audiences[0].startsWith("berth.dev/leader/") &&
+        variables.audiences.all(each, each == variables.audiences[0] || each in variables.user ||
+        variables.extra.exists(values, each in values)) &&
+        sets.contains(variables.audiences, variables.user) &&
+        variables.extra.all(values, sets.contains(variables.audiences, values))
+---
+# A pod with a scheduling gate cannot be bound. So with this policy, the right to create pods here runs nothing.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: kube-system.berth.placeholders
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: "berth-placeholders"
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [pods]
+  validations:
+    - message: a pod in this namespace must have the scheduling gate berth.dev/placeholder, and no node
+      reason: Forbidden
+      expression: >-
+        object.spec.?schedulingGates.orValue([]).exists(gate, gate.name == "berth.dev/placeholder") &&
+        object.spec.?nodeName.orValue("") == ""
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: kube-system.berth.caller
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+spec:
+  policyName: kube-system.berth.caller
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: kube-system.berth.placeholders
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.11.0
+spec:
+  policyName: kube-system.berth.placeholders
+  validationActions: [Deny]
