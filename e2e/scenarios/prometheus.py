@@ -35,6 +35,9 @@ class Prometheus:
     def answers(self) -> bool:
         try:
             return bool(self.values("vector(1)"))
+        except urllib.error.HTTPError as refusal:  # 503 while Prometheus starts
+            refusal.close()  # an open response causes a warning, which fails the test
+            return False
         except urllib.error.URLError:
             return False
 
