@@ -93,7 +93,6 @@ nav:
       - reference/commands.md
       - reference/values.md
       - reference/configuration.md
-      - reference/timeouts.md
       - reference/limits.md
       - reference/gang-rules.md
       - reference/plugins.md
