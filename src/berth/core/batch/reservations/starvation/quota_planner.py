@@ -26,7 +26,7 @@ from berth.core.batch.quotas.limits import QuotaRejection
 from berth.core.batch.quotas.quotas import Rule, TenantQueue, quotas_of
 from berth.core.batch.reservations.access import QuotaReservation
 from berth.core.batch.reservations.starvation.guarantee_starvation import in_the_way_of_reclaim
-from berth.core.batch.reservations.starvation.lifecycle import Plan, ReservationLifecycle, WaitingJob
+from berth.core.batch.reservations.starvation.lifecycle import SHORTEST_PERIOD_S, Plan, ReservationLifecycle, WaitingJob
 from berth.core.batch.reservations.starvation.node_search import ReservationNodeSearch
 from berth.core.batch.reservations.starvation.quota_reservations import QuotaReservations, bounds_of
 from berth.core.batch.reservations.starvation.reservations import (
@@ -89,7 +89,11 @@ class QuotaReservationPlanner:
             if queue.stale.since_s and queue.stale.needed_by(pods):
                 continue
             entry = queue.groups.entry_of(pods[0].pod) or queue.get(pods[0].key)
-            if entry is not None and not any(self._reserved_quota.is_for(pod.uid) for pod in pods):
+            if entry is None:
+                continue
+            if not entry.members:  # the search needs a group's first attempt, which triggers no sync
+                self.sync_at_s = min(self.sync_at_s, self._core.tasks.now_s + SHORTEST_PERIOD_S)
+            elif not any(self._reserved_quota.is_for(pod.uid) for pod in pods):
                 self._advance(entry, pods)
         if self._reservations != before:  # the jobs handled earlier in this sync have not seen the change
             self.sync_at_s = self._core.tasks.now_s
