@@ -15,7 +15,7 @@ class ProfileFault(NamedTuple):
     profile: JsonObject
     culprit: str = ""  # the filter or the scoring strategy that the report must name, however few decisions change
     extender_verb: str = ""
-    is_slight: bool = False  # it changes scores no more than stale image counts do, so the run may be inconclusive
+    is_slight: bool = False  # it changes scores no more than stale image counts do, so these counts may hide it
 
 
 def _weight(plugin: str, weight: int) -> JsonObject:

@@ -14,7 +14,7 @@ def missed_goals(exit_code: int, report: JsonObject, fault: str, changed_share: 
     """*changed_share* is the share of the decisions that the *fault* has changed."""
     missed = []
     culprit = FAULTS[fault].culprit
-    allowed_codes = _allowed_codes(fault, report["nodes"], changed_share)
+    allowed_codes = _allowed_codes(fault, report, changed_share)
     if allowed_codes and exit_code not in allowed_codes:
         missed.append(f"the exit code is {exit_code}, not {' or '.join(map(str, allowed_codes))}")
     named = _culprits(report)
@@ -24,16 +24,16 @@ def missed_goals(exit_code: int, report: JsonObject, fault: str, changed_share: 
     return missed
 
 
-def _allowed_codes(fault: str, num_nodes: int, changed_share: float) -> tuple[int, ...]:
+def _allowed_codes(fault: str, report: JsonObject, changed_share: float) -> tuple[int, ...]:
     """Return no code for a difference that is too small to be found for certain."""
     if fault == NO_FAULT:
         return (0,)
     if FAULTS[fault].culprit:
         return (DIFFERS,)
-    if num_nodes > _MOST_UNSAMPLED_NODES:
+    if report["nodes"] > _MOST_UNSAMPLED_NODES:
         return (1, DIFFERS) if changed_share >= _CLEAR_SHARE_IF_SAMPLED else ()
-    if FAULTS[fault].is_slight:
-        return (1, DIFFERS) if changed_share >= _CLEAR_SHARE else ()
+    if FAULTS[fault].is_slight and any("outdated image counts" in note for note in report["notes"]):
+        return (0, DIFFERS)
     return (DIFFERS,) if changed_share >= _CLEAR_SHARE or FAULTS[fault].extender_verb else ()
 
 

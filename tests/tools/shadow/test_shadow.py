@@ -331,8 +331,8 @@ def test_image_locality_is_harmless_only_while_the_counts_can_be_stale(is_refres
     ]
 
 
-@pytest.mark.parametrize(("excused", "agreeing", "is_inconclusive"), [(9, 0, False), (10, 189, True), (10, 190, False)])
-def test_many_decisions_that_only_stale_image_counts_explain_are_inconclusive(excused, agreeing, is_inconclusive):
+@pytest.mark.parametrize(("excused", "agreeing", "has_note"), [(9, 0, False), (10, 189, True), (10, 190, False)])
+def test_many_stale_image_counts_get_a_note_and_do_not_fail_the_run(excused, agreeing, has_note):
     script = with_stale_image_count()
     for number in range(excused + agreeing):
         pod = a_pod(f"p{number}", containers=[a_container(image="app:1" if number < excused else "other:1")])
@@ -340,7 +340,8 @@ def test_many_decisions_that_only_stale_image_counts_explain_are_inconclusive(ex
         script.take(bound(pod, "empty"), is_deleted=True)
     report = script.report()
     assert (report.total.harmless, report.total.agreeing) == (excused, agreeing)
-    assert any("outdated image counts" in each for each in report.inconclusive) == is_inconclusive
+    assert any("outdated image counts" in each for each in report.notes) == has_note
+    assert not report.inconclusive
 
 
 @pytest.mark.parametrize(

@@ -42,9 +42,7 @@ _LONGEST_QUEUE_S: Final = 300.0  # how long events are kept for a new pod that k
 _RECOVERY_S: Final = 60.0  # kube-scheduler's own watches back off for up to this long after an outage
 _LAST_EVENTS_S: Final = 2.0  # the consequences of a decision, such as evictions, may come this much later
 _MANY_SAMPLED: Final = 0.05  # of the bindings; without sampling, a run finds a difference that changes so many
-# Stale image counts alone explain up to 4% of the decisions while nodes pull images. They also excuse any real
-# difference of a few points.
-_MOST_STALE_COUNTS: Final = 0.05
+_MANY_STALE_COUNTS: Final = 0.05  # of the decisions; stale image counts also excuse a real difference of a few points
 _FEW_STALE_COUNTS: Final = 10  # fewer can be chance in a short run
 
 
@@ -188,7 +186,7 @@ class Shadow:
             scoring=max(hints, key=lambda each: each.bindings, default=None),
             candidate=self._previewer.result() if self._previewer else None,
             unsupported=tuple(self._unsupported()),
-            notes=(*self._sampling_notes(), *self._notes, *self.outages.notes()),
+            notes=(*self._unconfirmed_scores(), *self._notes, *self.outages.notes()),
             watched_seconds=round(self._stopped_s - self._started_s, 1),
             cpu_seconds=0.0,
             peak_mib=0,
@@ -285,12 +283,6 @@ class Shadow:
         total = self.total
         if total.has_many_undecided:
             yield f"{total.undecided} of {total.compared} decisions are undecided, which can hide real differences."
-        excused = sum(each.count for each in self._tally.causes() if each.reason is Reason.IMAGE_COUNTS)
-        if excused >= _FEW_STALE_COUNTS and excused > _MOST_STALE_COUNTS * total.compared:
-            yield (
-                f"Only outdated image counts explain {excused} of {total.compared} decisions, and they can hide a "
-                "small difference in the scores. Run the command for longer, or when nodes pull fewer new images."
-            )
         if (test := self._sampling.result()) and not test.is_explained:
             yield (
                 "Sampling does not explain the chosen nodes, so kube-scheduler probably has another configuration. "
@@ -298,13 +290,22 @@ class Shadow:
                 f"{test.expected}, and in {test.repeated} it missed the same node too often in a row."
             )
 
-    def _sampling_notes(self) -> Iterator[str]:
+    def _unconfirmed_scores(self) -> Iterator[str]:
+        """These notes do not make a run inconclusive, because a correctly configured cluster may always get them."""
         bindings = self._tally.counts(Action.BINDING)
         if bindings.sampled > _MANY_SAMPLED * bindings.conclusive:
             yield (
                 "This run cannot confirm that kube-scheduler scores as Berth does, because sampling can hide a "
                 "difference. To check the scores, set percentageOfNodesToScore: 100 both in kube-scheduler's "
                 "configuration and in the first --config. kube-scheduler then needs more CPU."
+            )
+        compared = self.total.compared
+        excused = sum(each.count for each in self._tally.causes() if each.reason is Reason.IMAGE_COUNTS)
+        if excused >= _FEW_STALE_COUNTS and excused > _MANY_STALE_COUNTS * compared:
+            yield (
+                "This run cannot confirm that kube-scheduler scores as Berth does, because its outdated image counts "
+                f"can hide a small difference in {excused} of {compared} decisions. To check the scores, run the "
+                "command while the nodes pull few new images."
             )
 
     def _unsupported(self) -> Iterator[str]:

@@ -2,8 +2,9 @@ import pytest
 from hack.suites.shadow.goals import missed_goals
 
 
-def a_report(*causes, strategy=None, nodes=50):
+def a_report(*causes, strategy=None, nodes=50, notes=()):
     return {
+        "notes": notes,
         "nodes": nodes,
         "causes": [dict(zip(("verdict", "reason", "subject"), each, strict=True)) for each in causes],
         "scoring": strategy and {"strategy": strategy},
@@ -46,5 +47,7 @@ def test_a_difference_that_changes_many_decisions_must_be_found(nodes, changed_s
     assert [it for it in (0, 1, 3) if not missed_goals(it, report, "fit-weight", changed_share)] == passing_codes
 
 
-def test_a_slight_difference_that_changes_many_decisions_must_not_pass():
-    assert [it for it in (0, 1, 3) if not missed_goals(it, a_report(), "no-balance-score", 0.05)] == [1, 3]
+@pytest.mark.parametrize(("notes", "passing_codes"), [([], [3]), (["its outdated image counts can hide"], [0, 3])])
+def test_a_slight_difference_passes_only_if_the_report_admits_that_it_can_hide(notes, passing_codes):
+    report = a_report(notes=notes)
+    assert [it for it in (0, 1, 3) if not missed_goals(it, report, "no-balance-score", 0.05)] == passing_codes
