@@ -303,9 +303,9 @@ class Shadow:
         excused = sum(each.count for each in self._tally.causes() if each.reason is Reason.IMAGE_COUNTS)
         if excused >= _FEW_STALE_COUNTS and excused > _MANY_STALE_COUNTS * compared:
             yield (
-                "This run cannot confirm that kube-scheduler scores as Berth does, because its outdated image counts "
-                f"can hide a small difference in {excused} of {compared} decisions. To check the scores, run the "
-                "command while the nodes pull few new images."
+                "This run cannot confirm that kube-scheduler scores as Berth does. kube-scheduler's outdated image "
+                f"counts explain {excused} of {compared} decisions, and can hide a small difference. To check the "
+                "scores, run the command while the nodes pull few new images."
             )
 
     def _unsupported(self) -> Iterator[str]:
