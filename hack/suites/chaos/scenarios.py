@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -124,10 +125,16 @@ def clock_steps(stage: Stage) -> None:
 
 
 def nodes_come_back(stage: Stage) -> None:
-    """Nodes are taken away and brought back under their names, with the pods still on them, on a rough network."""
+    """Nodes are taken away and brought back under their names, with the pods still on them, on a rough network.
+
+    Every binding reaches the server here. If one were lost and its node deleted, the scheduler would have to keep the
+    pod on that node for as long as the request could be applied (see `berth.kube.post_binding`). That wait is longer
+    than the oracle allows, and pods that rely on the waiting pod would be bound meanwhile.
+    """
     stage.create_nodes()
     stage.start().wait_synced()
     stage.plan.rates = ROUGH
+    stage.plan.special = {("create", "pods/binding"): replace(ROUGH, refuse=0.0, cut=0.0)}
     with _coming(stage, some_pods(stage.chance, "homeless", 100), every_s=0.03):
         nodes = {node["metadata"]["name"]: node for node in some_nodes(15)}
         for name in stage.chance.sample(sorted(nodes), 8):
