@@ -331,7 +331,15 @@ def test_image_locality_is_harmless_only_while_the_counts_can_be_stale(is_refres
     ]
 
 
-@pytest.mark.parametrize(("excused", "agreeing", "has_note"), [(9, 0, False), (10, 189, True), (10, 190, False)])
+@pytest.mark.parametrize(
+    ("excused", "agreeing", "has_note"),
+    [
+        (9, 0, False),
+        (10, 489, True),
+        (10, 490, False),
+        pytest.param(17, 364, True, id="a disabled NodeResourcesBalancedAllocation that changed 7% of the decisions"),
+    ],
+)
 def test_many_stale_image_counts_get_a_note_and_do_not_fail_the_run(excused, agreeing, has_note):
     script = with_stale_image_count()
     for number in range(excused + agreeing):
