@@ -127,9 +127,9 @@ def clock_steps(stage: Stage) -> None:
 def nodes_come_back(stage: Stage) -> None:
     """Nodes are taken away and brought back under their names, with the pods still on them, on a rough network.
 
-    Every binding reaches the server here. If one were lost and its node deleted, the scheduler would have to keep the
-    pod on that node for as long as the request could be applied (see `berth.kube.post_binding`). That wait is longer
-    than the oracle allows, and pods that rely on the waiting pod would be bound meanwhile.
+    This suite loses no binding request. After a lost request for a deleted node, the scheduler keeps the pod assumed
+    for as long as the server could apply that request (see `berth.kube.post_binding`). That wait is longer than the
+    liveness check allows, and the spread and affinity of other pods would count the assumed pod meanwhile.
     """
     stage.create_nodes()
     stage.start().wait_synced()

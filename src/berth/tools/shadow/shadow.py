@@ -42,8 +42,9 @@ _LONGEST_QUEUE_S: Final = 300.0  # how long events are kept for a new pod that k
 _RECOVERY_S: Final = 60.0  # kube-scheduler's own watches back off for up to this long after an outage
 _LAST_EVENTS_S: Final = 2.0  # the consequences of a decision, such as evictions, may come this much later
 _MANY_SAMPLED: Final = 0.05  # of the bindings; without sampling, a run finds a difference that changes so many
-# Stale image counts also excuse a real difference of a few points. If that changes 5% of the decisions, the run must
-# fail or get the note, although the tolerance and races hide some of those decisions too.
+# The report gets a note if kube-scheduler's outdated image counts explain more than this share, because they can hide
+# a real difference in the scores. The manual promises a failure or this note if a difference changes 5% of the
+# decisions. This share is lower, because some of those decisions count as races, or pass within `--tolerance`.
 _MANY_STALE_COUNTS: Final = 0.02  # of the decisions
 _FEW_STALE_COUNTS: Final = 10  # fewer can be chance in a short run
 
