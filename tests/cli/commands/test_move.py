@@ -204,6 +204,7 @@ def test_a_signal_or_a_crash_takes_the_hold_off(mover: Mover) -> None:
     assert mover.writes == ["tolerate", *["hold", "release"] * 5]
 
 
+@pytest.mark.slow
 def test_a_hold_that_was_left_blocks_other_runs_until_it_is_released(mover: Mover) -> None:
     mover.before = dict.fromkeys(("evict", "release"), _failing(ForbiddenError(403)))
     assert "may still be held" in mover.move(1)

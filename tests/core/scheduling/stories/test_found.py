@@ -9,7 +9,7 @@ from berth.core.messages.instructions import RecordEvent
 from berth.core.queueing.batch_retries.requeue_on_release import AttemptBenefit, RequeueOnRelease
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("path", FOUND, ids=lambda path: path.stem)
 def test_a_story_that_found_a_bug_breaks_no_rule(path):
     player = played(read_story(path))
