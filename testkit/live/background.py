@@ -1,10 +1,13 @@
-"""Work beside a scenario: a watch of the API server, and delayed calls. Both raise their faults when they end."""
+"""Work beside a scenario: a watch of the API server, delayed and repeated calls. All raise their faults at the end."""
 
 import http.client
 import json
 import socket
 import threading
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from http import HTTPStatus
 from typing import Any, Self
 
@@ -118,6 +121,26 @@ class DelayedCalls:
         thread = threading.Thread(target=run, name="delayed call")
         thread.start()
         self._threads.append(thread)
+
+
+@contextmanager
+def repeated(call: Callable[[], object], every_s: float) -> Iterator[None]:
+    """Make a call on another thread every *every_s*, or without a pause if the call takes longer."""
+    has_ended = threading.Event()
+
+    def repeat() -> None:
+        started_s = time.monotonic()
+        while not has_ended.wait(started_s + every_s - time.monotonic()):
+            started_s = time.monotonic()
+            call()
+
+    with ThreadPoolExecutor(1) as pool:
+        calls = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            has_ended.set()
+        calls.result()
 
 
 def unless_gone(request: Callable[..., object], *arguments: Any) -> None:

@@ -26,6 +26,7 @@ class Life(msgspec.Struct):
     Attributes:
         was_placed: it was created with a node, so no scheduler has bound it.
         was_unschedulable: its scheduler has found no node for it at least once.
+        was_refused: its binding overfilled a node.
         left_s: when it ended or was deleted.
     """
 
@@ -39,13 +40,20 @@ class Life(msgspec.Struct):
     node: str = ""
     bound_s: float | None = None
     left_s: float | None = None
+    was_refused: bool = False
+
+    @property
+    def is_pending(self) -> bool:
+        return self.bound_s is None and self.left_s is None
 
 
 class PodLedger:
-    """Follows pods on nodes of equal size. A pod has its room from its binding until it ends or is gone.
+    """Follows pods and the CPUs of their nodes. A pod has its room from its binding until it ends or is gone.
 
     Attributes:
+        cpu_milli_by_node: the sizes of the nodes that differ from *node_cpu_milli*.
         lives: by the pod's name.
+        all_lives: also those whose name a later pod has taken, as in a StatefulSet.
         running: the node of each pod that has room.
         refused: the pods whose binding overfilled a node. They get no room.
         evicted: the pods that a scheduler has preempted.
@@ -57,7 +65,9 @@ class PodLedger:
     def __init__(self, node_cpu_milli: int) -> None:
         self._node_cpu_milli = node_cpu_milli
         self._used_milli = Counter[str]()
+        self.cpu_milli_by_node: dict[str, int] = {}
         self.lives: dict[str, Life] = {}
+        self.all_lives: list[Life] = []
         self.running: dict[str, str] = {}
         self.refused: list[str] = []
         self.evicted: list[str] = []
@@ -106,13 +116,16 @@ class PodLedger:
         if name not in self.lives or self.lives[name].uid != uid:
             requests = pod["spec"]["containers"][0]["resources"].get("requests", {})
             cpu_milli = int(quantity(requests.get("cpu", 0)) * 1000)
-            self.lives[name] = Life(name, uid, cpu_milli, now_s, was_placed=bool(pod["spec"].get("nodeName")))
+            life = Life(name, uid, cpu_milli, now_s, was_placed=bool(pod["spec"].get("nodeName")))
+            self.all_lives.append(life)
+            self.lives[name] = life
         return self.lives[name]
 
     def _bind(self, life: Life, node: str, now_s: float) -> LifecycleStep:
         life.node = node
         life.bound_s = now_s
-        if self._used_milli[node] + life.cpu_milli > self._node_cpu_milli:
+        if self._used_milli[node] + life.cpu_milli > self.cpu_milli_by_node.get(node, self._node_cpu_milli):
+            life.was_refused = True
             self.refused.append(life.name)
             return LifecycleStep.REFUSED
         self._used_milli[node] += life.cpu_milli

@@ -15,7 +15,7 @@ from testkit.live.matching import quantity
 from testkit.servers.client import NODES, PODS
 from testkit.servers.clusters import Cluster
 from testkit.servers.history import node_histories
-from testkit.servers.scheduler import DEADLINE_S, SchedulerError, SchedulerProcess
+from testkit.servers.scheduler import COMMAND, DEADLINE_S, SchedulerError, SchedulerProcess
 
 from berth.api.json_objects import JsonObject
 
@@ -31,9 +31,11 @@ class Scene:
     Args:
         cluster: where.
         folder: for the schedulers' logs and configurations.
+        command: the `berth` that the scene starts.
     """
 
-    def __init__(self, cluster: Cluster, folder: Path) -> None:
+    def __init__(self, cluster: Cluster, folder: Path, command: Path = COMMAND) -> None:
+        self._command = (str(command),)
         self.cluster = cluster
         self.folder = folder
         self.api = cluster.api
@@ -55,7 +57,7 @@ class Scene:
     def launch(self, *flags: str, config: Mapping[str, Any] | None) -> SchedulerProcess:
         """As `start_scheduler`, with nothing added to flags and configuration."""
         name = f"berth-{len(self.schedulers)}"
-        scheduler = SchedulerProcess(self.folder, *flags, config=config, name=name).start()
+        scheduler = SchedulerProcess(self.folder, *flags, config=config, name=name, command=self._command).start()
         self.schedulers.append(scheduler)
         self._watched = scheduler
         return scheduler

@@ -39,21 +39,27 @@ _OWNER = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "filler", "uid"
 
 
 @contextmanager
-def kube_scheduler(scene: Scene, assets: Path, connection: Mapping[str, Any] = FAST) -> Iterator[SchedulerProcess]:
-    """Run kube-scheduler with two equal profiles. With an empty *connection*, it has its default rate limit."""
+def kube_scheduler(
+    scene: Scene, assets: Path, connection: Mapping[str, Any] = FAST, name: str = "reference", **changes: Any
+) -> Iterator[SchedulerProcess]:
+    """Run kube-scheduler with two equal profiles, unless the *changes* to its configuration say otherwise.
+
+    With an empty *connection*, it has its default rate limit. Its files have the *name*.
+    """
     config = {
         **ALONE,
         "clientConnection": {**connection, "kubeconfig": str(scene.cluster.kubeconfig)},
         "profiles": [{"schedulerName": THEIRS}, {"schedulerName": THEIR_SECOND_PROFILE}],
+        **changes,
     }
     command = (str(assets / "kube-scheduler"),)
-    with SchedulerProcess(scene.folder, "--secure-port=0", config=config, name="reference", command=command) as process:
+    with SchedulerProcess(scene.folder, "--secure-port=0", config=config, name=name, command=command) as process:
         yield process
 
 
-def wait_for_kube_scheduler(scene: Scene) -> None:
+def wait_for_kube_scheduler(scene: Scene, scheduler_name: str = THEIRS) -> None:
     """Wait until kube-scheduler tries pods. The cluster must have no nodes."""
-    scene.create(a_pod("probe"))
+    scene.create(a_pod("probe", schedulerName=scheduler_name))
     scene.unschedulable("probe", "no nodes")
     scene.delete_pod("probe")
 

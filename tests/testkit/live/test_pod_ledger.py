@@ -63,3 +63,18 @@ def test_placeholders_are_counted_apart_from_pods():
     for name, is_gone in (("a", False), ("a", False), ("b", False), ("a", True)):
         ledger.note(version(name, node="", namespace=DEFAULT_NAMESPACE), is_gone, 1)
     assert (ledger.num_placeholders, ledger.placeholders, ledger.lives) == (2, {"b"}, {})
+
+
+def test_a_node_can_have_its_own_size():
+    ledger = PodLedger(4000)
+    ledger.cpu_milli_by_node["small"] = 2000
+    ledger.note(version("fits"), False, 0)
+    ledger.note(version("too-large", node="small"), False, 0)
+    assert [each.was_refused for each in ledger.all_lives] == [False, True]
+
+
+def test_a_pod_is_remembered_after_another_has_taken_its_name():
+    ledger = PodLedger(4000)
+    ledger.note(version("db-0", node=""), True, 0)
+    ledger.note(version("db-0", node="", uid="second"), False, 1)
+    assert [each.is_pending for each in ledger.all_lives] == [False, True]
