@@ -29,7 +29,7 @@ from berth.tools.records.pseudonyms import Pseudonyms, Vocabulary
 
 HEADER = {"v": 1, "berth": "0", "minor": "1.37", "seed": 0, "t": 0, "config": {}}
 # What docs/reference/formats.md lists: uids, and what Berth writes about itself and its plugins.
-LISTED_FIELDS = {"uid", "stuck", "leaving", "undeletable", "rejectedBy"}
+LISTED_FIELDS = {"uid", "stuck", "leaving", "undeletable", "awaited", "rejectedBy"}
 # Each shape has a part that alone would stay.
 SHAPES = {
     "a word": "mark{}x",

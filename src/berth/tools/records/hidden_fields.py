@@ -27,7 +27,7 @@ _ROOT: Final = ("", "")
 
 # Berth writes these fields of a line itself, apart from the uids. Uids must stay, because they break ties.
 _OWN_FIELDS: Final = word_set(
-    "berth minor gates kinds assumedScheduler in assumed rejectedBy stuck leaving undeletable"
+    "berth minor gates kinds assumedScheduler in assumed rejectedBy stuck leaving undeletable awaited"
 )
 _LABEL_MAPS: Final = word_set("labels annotations matchLabels nodeSelector selector")
 _TERM_FIELDS: Final = word_set("""

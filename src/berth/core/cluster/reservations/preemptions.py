@@ -31,6 +31,8 @@ class Preemptions:
         capped: pods that were already terminating, and are deleted again with that period.
         policy: the cluster's policy. A reload may replace it, and a plugin may choose victims by another policy.
         gated: the preemptors whose last victim is not terminating yet.
+        victims_of: by preemptor, the victims of its last preemption, including those that it shares with an earlier
+            preemptor. The periodic sync drops an entry when none of them is left on the preemptor's nominated node.
         stuck: victims that did not terminate in time, oldest first. They are not chosen again.
         leaving: with quotas, the victims that are chosen but not terminating yet, with a `Reclaim` for each reclaimed
             one. Later preemptors may count on their resources, and do not evict them again.
@@ -55,6 +57,7 @@ class Preemptions:
         self.may_relocate = False
         self.retry_at_s = math.inf
         self.gated: set[PodUid] = set()
+        self.victims_of: dict[PodUid, frozenset[PodUid]] = {}
         self.stuck: dict[PodUid, None] = {}
         self._by_last_victim: dict[PodUid, set[PodUid]] = {}
 
@@ -94,6 +97,14 @@ class Preemptions:
         reclaim = self.leaving.get(victim.uid)
         is_reclaimed = reclaim is not None and reclaim.is_between_queues
         return self.capped_grace_s(victim, is_reclaimed=is_reclaimed) or grace_period_s(victim)
+
+    def victims_chosen(self, preemptors: Iterable[PodUid], victims: Iterable[PodInfo]) -> None:
+        self.victims_of.update(dict.fromkeys(preemptors, frozenset(victim.uid for victim in victims)))
+
+    def victims_among(self, preemptor: PodUid, on_node: Iterable[PodUid]) -> tuple[PodUid, ...]:
+        """Return those of a node's pods whose end *preemptor* waits for."""
+        victims = self.victims_of.get(preemptor)
+        return tuple(uid for uid in on_node if uid in victims) if victims else ()
 
     def started(self, preemptor: PodUid) -> None:
         self.gated.add(preemptor)

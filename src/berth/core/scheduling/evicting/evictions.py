@@ -124,6 +124,8 @@ class Evictions:
             return False
         if any(victim.uid == entry.uid for victim in eviction.victims):  # a resize must not evict its own pod
             return False
+        if failure.eviction is not None:  # the awaited pods include the victims of later preemptors
+            self._cluster.preemptions.victims_chosen([entry.uid], eviction.victims)
         victims = self.take_victims(eviction.victims, [entry.info])
         if not victims:
             known = self._terminating.get(entry.uid)
@@ -501,9 +503,18 @@ class Evictions:
                 cap_awaited(self._core, [eviction.preemptor], left)  # an owner's deletion may have preceded ours
                 if terminating.deadline_s is None:
                     terminating.deadline_s = self.deadline_s(left)
+        self._forget_ended_preemptions()
         self._queue.activate(cluster.preemption_backoff.pop_ended(now_s))
         sync_pauses(self._core)
         self._stale_reports.sync()
+
+    def _forget_ended_preemptions(self) -> None:
+        table = self._cluster.table
+        victims_of = self._cluster.preemptions.victims_of
+        for uid, victims in list(victims_of.items()):
+            row = table.row_of(self._nominations.node_of(uid) or "")
+            if row is None or victims.isdisjoint(table.pods(row)):
+                del victims_of[uid]
 
     def deadline_s(self, victims: Sequence[PodInfo]) -> float:
         """Return the time at which a preemptor that starts to wait for *victims* now considers them stuck."""

@@ -56,9 +56,11 @@ class GroupEvictions:
         members = tuple(member for member in entry.members if member.uid in nodes)
         if result.is_ongoing and (known := self.rounds.get(root.key)):
             known.nodes.update(nodes)
+            cluster.preemptions.victims_chosen(nodes, known.victims)  # a member may have moved to another node
             return
         if result.is_ongoing and not result.victims:  # the group waits for devices, whose release requeues it
             return
+        cluster.preemptions.victims_chosen(nodes, result.victims)
         own = [] if root.object is None else self._evictions.take_victims(result.victims, members)
         deadline_s = self._evictions.deadline_s(result.victims)  # `take_victims` has decided whose period is capped
         new = self.rounds[root.key] = PreemptionRound(result.victims, members, nodes, deadline_s)

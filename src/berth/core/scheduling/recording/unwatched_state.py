@@ -37,7 +37,10 @@ def assume_caches(cluster: Cluster) -> dict[str, AssumeCache[Any]]:
 
 def nominated_line(cluster: Cluster, name: NodeName, now_s: float = 0.0) -> NominatedLine:
     pods = tuple(as_recorded(each.pod) for each in cluster.nominations.pods_on(name))
-    return NominatedLine(t=now_s, nominated=name, pods=pods)
+    row = cluster.table.row_of(name)
+    on_node = () if row is None else cluster.table.pods(row)
+    awaited = {pod.uid: victims for pod in pods if (victims := cluster.preemptions.victims_among(pod.uid, on_node))}
+    return NominatedLine(t=now_s, nominated=name, pods=pods, awaited=awaited)
 
 
 def stuck_line(cluster: Cluster, now_s: float = 0.0) -> StuckLine:
@@ -175,5 +178,5 @@ class Assumptions:
             new = nominated_line(self._cluster, name, now_s)
             if new.pods:
                 self._nominated[name] = new
-            if new.pods != (old.pods if old else ()):
+            if (new.pods, new.awaited) != ((old.pods, old.awaited) if old else ((), {})):
                 write(new)
