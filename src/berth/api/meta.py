@@ -61,7 +61,10 @@ class ObjectMeta(ApiStruct, frozen=True):
 
     @property
     def is_of_daemon_set(self) -> bool:
-        return any(owner.kind == "DaemonSet" for owner in self.owner_references)
+        for owner in self.owner_references:  # noqa: SIM110 - this runs for every pod, and `any` takes twice as long
+            if owner.kind == "DaemonSet":
+                return True
+        return False
 
 
 class Condition(ApiStruct, frozen=True):

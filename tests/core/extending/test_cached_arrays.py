@@ -1,3 +1,5 @@
+from testkit.builders.daemon_sets import NAMESPACE, a_daemon_pod
+
 from berth.testing import a_node, a_pod, a_world
 from berth.v1 import Nodes, Plugin, Pod, Refusals, Scores
 
@@ -36,3 +38,20 @@ def test_preemption_sees_the_sums_without_the_victims() -> None:
     world = a_world(a_node(), *pods, plugins=[Limited])
     world.place(a_pod(priority=1))
     assert world.evicted == ["large"]
+
+
+def test_with_only_daemon_pods_other_pods_change_no_node() -> None:
+    asked = []
+
+    def count(nodes: Nodes) -> list[int]:
+        asked.extend(nodes.names)
+        return [len(pods) for pods in nodes.daemon_pods()]
+
+    world = a_world(a_node("a"), a_node("b"), a_node("c"), plugins=[Limited])
+    plugin = world.plugin(Limited)
+    plugin.nodes.cached(count, only_daemon_pods=True)
+    world.update(a_pod(on="a"), a_daemon_pod("b"), a_node("c", labels={"pool": "new"}))
+    assert plugin.nodes.cached(count, only_daemon_pods=True).tolist() == [0, 1, 0]
+    assert asked == list("abcbc")
+    assert list(plugin.nodes.daemon_pods()[1]) == [(NAMESPACE, "agent")]
+    assert list(map(len, plugin.nodes.pods_with({"app": "agent"}, NAMESPACE))) == [0, 1, 0]

@@ -107,7 +107,7 @@ class Adapter:
         self._relative_key = StateKey[bool](f"{link.name}/relative")  # set if `pre_score` has read the feasible nodes
         self._filter = NodeFilter(plugin, link)
         # A user's plugin is asked again, because it may have been edited, and its other methods may need `pre_filter`.
-        self._is_recorded = self.traits.is_bundled and self.traits.skips_what_ifs
+        self._is_recorded = self.traits.only_delays
         self._recording = link.handle.cluster.attached(RecordedRejections)
         self._has_rejected_by_time = False
         self._has_refused_pods = False  # in `pre_filter`
@@ -148,7 +148,7 @@ class Adapter:
     @property
     def has_outside_data(self) -> bool:
         """True if the plugin's results may depend on the time or on external data, and not only on API objects."""
-        return bool(self.depends_on_run or self._timers or self._link.timed_points)
+        return bool(self.depends_on_run or self._timers or (self._link.timed_points and not self.traits.only_delays))
 
     @property
     def changes_with_time(self) -> bool:
@@ -157,7 +157,8 @@ class Adapter:
 
     @property
     def knows_the_date(self) -> bool:
-        return bool(self._link.timed_points - {""}) or self._timers.has_data  # the empty point is `__init__`
+        has_read_clock = bool(self._link.timed_points - {""})  # the empty point is `__init__`
+        return (has_read_clock and not self.traits.only_delays) or self._timers.has_data
 
     def timers_without_data(self) -> list[str]:
         return self._timers.without_data()
@@ -269,6 +270,12 @@ class Adapter:
     # -- filters --------------------------------------------------------------------------------------------------
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
+        link = self._link
+        if link.skipped_inputs == link.skip_inputs() and not self._recording.replayed:
+            return SKIP_FILTER
+        return self._ask_pre_filter(state, pod)
+
+    def _ask_pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         def ask() -> PreFilterResult:
             answer = self.plugin.pre_filter(view)
             self._has_refused_pods |= answer is not None and answer is not plugin_results.SKIP

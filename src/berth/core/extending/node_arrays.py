@@ -50,6 +50,18 @@ def _matcher(labels: frozenset[tuple[str, str]], namespace: str | None) -> Calla
     return lambda pod: labels <= pod.label_set[1] and namespace in (None, pod.label_set[0])
 
 
+def _daemon_pods(pods: Iterable[PodInfo]) -> dict[tuple[str, str], Pod]:
+    oldest: dict[tuple[str, str], PodInfo] = {}
+    for pod in pods:
+        meta = pod.pod.metadata
+        for owner in meta.owner_references:
+            if owner.kind == "DaemonSet":
+                key = meta.namespace, owner.name
+                if key not in oldest or pod.scheduled_at_s < oldest[key].scheduled_at_s:
+                    oldest[key] = pod
+    return {key: Pod(pod) for key, pod in oldest.items()}
+
+
 def _devices(inventory: Inventory, node: node_api.Node) -> Iterable[Device]:
     version = inventory.classes_version
     return [Device(each, inventory, version) for each in inventory.of(node)]
@@ -80,6 +92,18 @@ class NodeViews:
         self._objects: dict[int, node_api.Node | None] = {}
         self._mark: Mark | None = None
         self._pods_mark: Mark | None = None
+        self._daemon_versions: NDArray[np.int32] = np.zeros(0, dtype=np.int32)
+        self._daemons_mark: Mark | None = None
+
+    def daemon_versions(self) -> NDArray[np.int32]:
+        """Return the equivalent of `versions` for the changes in `NodeTable.daemon_changes`."""
+        log = self.table.daemon_changes
+        if len(self._daemon_versions) < len(self.table.live):
+            self._daemon_versions = grown(self._daemon_versions, len(self.table.live))
+        changed = log.entries_since(self._daemons_mark)
+        self._daemon_versions[slice(None) if changed is None else changed] += 1
+        self._daemons_mark = log.mark()
+        return self._daemon_versions
 
     def update(self) -> None:
         if self._mark != self.table.mark():
@@ -264,6 +288,10 @@ class Nodes:
         matches = _matcher(frozenset(labels.items()), namespace)
         return [list(map(Pod, filter(matches, pods))) for pods in self._pods()]
 
+    def daemon_pods(self) -> list[dict[tuple[str, str], Pod]]:
+        """The oldest pod of each DaemonSet, by the DaemonSet's namespace and name. It is slow, so use `cached`."""
+        return list(map(_daemon_pods, self._pods()))
+
     def count_terminating(self) -> Amounts:
         """The number of terminating pods. It is slow, so use `cached`."""
         counts = [sum(each.pod.metadata.deletion_timestamp is not None for each in pods) for pods in self._pods()]
@@ -292,11 +320,14 @@ class Nodes:
         ]
         return np.array(sums, dtype=np.float64)
 
-    def cached(self, compute: Callable[[Nodes], ArrayLike], version: object = None) -> NDArray[np.float64]:
+    def cached(
+        self, compute: Callable[[Nodes], ArrayLike], version: object = None, *, only_daemon_pods: bool = False
+    ) -> NDArray[np.float64]:
         """The array `compute(self)` as float64. Its last axis has one item for each node.
 
         *compute* gets only the nodes that have changed, or whose pods have. With a new *version*, it gets all again. It
-        must not depend on the current pod. Pass the same function or method each time.
+        must not depend on the current pod. Pass the same function or method each time. With *only_daemon_pods*, a node
+        changes only with its labels, taints and `daemon_pods`.
         """
 
         def checked(some: NodeView) -> NDArray[np.float64]:
@@ -311,9 +342,8 @@ class Nodes:
         if nodes.is_what_if and views.with_pods:
             return checked(nodes)
         views.update()
-        return views.results.of(compute).of_rows(
-            nodes.rows, views.versions, version, lambda rows: checked(NodeView(rows))
-        )
+        versions = views.daemon_versions() if only_daemon_pods else views.versions
+        return views.results.of(compute).of_rows(nodes.rows, versions, version, lambda rows: checked(NodeView(rows)))
 
     def _pods(self) -> Iterator[Iterable[PodInfo]]:
         if not self._views.with_pods:

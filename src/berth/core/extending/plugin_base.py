@@ -73,6 +73,7 @@ class PluginLink:
         cluster_points: the extension points at which the plugin has read all nodes, groups or other pending pods.
         timed_points: the extension points at which the plugin's results have depended on the time.
         names_times: True once the plugin has returned `not_before`.
+        skipped_inputs: the `skip_inputs` at the plugin's last call of `Plugin.skip_until_change`, or None.
         methods: the methods that the plugin defines. They are known once its `__init__` has run.
     """
 
@@ -102,6 +103,7 @@ class PluginLink:
         self.cluster_points: set[str] = set()
         self.timed_points: set[str] = set()
         self.names_times = False
+        self.skipped_inputs: Hashable = None
         self.methods = Methods()
         self.calls = handle.user_calls
         self.clock = handle.clock
@@ -113,6 +115,11 @@ class PluginLink:
         """Return a value whose change invalidates cached results. Time-dependent results expire each second."""
         second = 0 if self.timed_points.isdisjoint(_CACHED_POINTS) else self.clock() // 1
         return self.changes, second, *map(self.handle.cluster.objects.version, self._for_all_nodes)
+
+    def skip_inputs(self) -> Hashable:
+        """Return a value whose change ends a `Plugin.skip_until_change`."""
+        cluster = self.handle.cluster
+        return self.changes, cluster.table.daemon_changes.mark(), *map(cluster.objects.version, self.watched)
 
     def read_clock(self) -> float:
         if BACKGROUND.get() is None:
@@ -306,6 +313,15 @@ class Plugin:
     def is_dry_run(self) -> bool:
         """True if the attempt only answers a question, as for `kubectl why`. The plugin must then record nothing."""
         return self._berth.handle.cluster.is_dry_run
+
+    def skip_until_change(self) -> None:
+        """Take `SKIP` as the answer of `pre_filter` for the next pods, without calling it.
+
+        That ends with `changed`, with a change of a watched object, and with one of a node's labels, taints or
+        `Nodes.daemon_pods`, or if a node comes or goes. Other pods do not end it. In a dry run, it has no effect.
+        """
+        if not self.is_dry_run():
+            self._berth.skipped_inputs = self._berth.skip_inputs()
 
     def changed(self) -> None:
         """Drop the cached results, and requeue the rejected pods."""

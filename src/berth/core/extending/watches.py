@@ -41,16 +41,33 @@ def _limited(kind: Kind[Object], namespace: str, name: str) -> Kind[Object]:
     )
 
 
+def _optional(kind: Kind[Object], if_forbidden: str) -> Kind[Object]:
+    """Return a separate kind for an optional watch. Kinds that differ need their own names, which key the stores."""
+    own_name = f"{kind.name}/optional: {if_forbidden}"
+    return replace(kind, name=own_name, if_forbidden=if_forbidden, may_be_stale=True)
+
+
 class Watch:
     """The objects of a resource, kept up to date. The keywords `namespace` and `name` limit them.
 
     With `by_node`, each object concerns only the node of its name. Its change drops only that node's cached results.
+
+    With `if_forbidden`, the watch is optional: no pod waits while it is forbidden or interrupted. Without the
+    permission it is empty, and Berth's warning ends with this text, which says what stops working.
     """
 
     def __init__(
-        self, group_version: str, plural: str, *, namespace: str = "", name: str = "", by_node: bool = False
+        self,
+        group_version: str,
+        plural: str,
+        *,
+        namespace: str = "",
+        name: str = "",
+        by_node: bool = False,
+        if_forbidden: str = "",
     ) -> None:
-        self._kind = _limited(watch_kind(group_version, plural), namespace, name)
+        kind = _limited(watch_kind(group_version, plural), namespace, name)
+        self._kind = _optional(kind, if_forbidden) if if_forbidden else kind
         self._by_node = by_node
         self._objects: Objects | None = None
 

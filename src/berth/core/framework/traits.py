@@ -88,6 +88,11 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     can_estimate: bool = False
     quotas: CapacitySchedulingArgs | None = None
 
+    @property
+    def only_delays(self) -> bool:
+        """True if the plugin is known to do nothing but reject nodes for some minutes, as DaemonSetRoom does."""
+        return self.is_bundled and self.skips_what_ifs
+
 
 @runtime_checkable
 class PluginWithTraits(FrameworkPlugin, Protocol):

@@ -56,7 +56,8 @@ class Informers:
     Attributes:
         pods: the reflector of pods.
         synced: True once the core has all first lists.
-        stale: the kinds that were interrupted, and are not proven fresh yet. Forbidden and absent ones are left out.
+        stale: the kinds that were interrupted, and are not proven fresh yet. Forbidden and absent ones are left out,
+            and so are those that may be stale.
     """
 
     def __init__(
@@ -162,7 +163,7 @@ class Informers:
         _LOG.info("synced: %d nodes, %d pods", len(self._nodes.store), len(self.pods.store))
 
     def _report_stale(self) -> None:
-        stale = frozenset(kind for kind, reflector in self._reflectors.items() if reflector.is_stale)
+        stale = frozenset(kind for kind, each in self._reflectors.items() if each.is_stale and not kind.may_be_stale)
         if stale != self.stale:
             self.stale = stale
             self._set_stale(stale)

@@ -68,6 +68,7 @@ class NodeTable:
         volumes: the pods with volumes on each row.
         changes: the rows whose node or pods changed.
         node_changes: the rows whose node object changed.
+        daemon_changes: the rows whose node came, went or got other labels or taints, or whose DaemonSet pods changed.
     """
 
     def __init__(self, resources: Iterable[str] = (), *, saturates: bool = False) -> None:
@@ -101,6 +102,7 @@ class NodeTable:
         self._free: list[int] = []
         self.changes = ChangeLog()
         self.node_changes = ChangeLog()
+        self.daemon_changes = ChangeLog()
         self._pods_log = ChangeLog()
         self._live_rows: Rows | None = None
         self._node_count = 0
@@ -272,11 +274,13 @@ class NodeTable:
         labels = {} if before is None else before.metadata.labels
         if (
             before is None
+            or before.metadata.uid != node.metadata.uid
             or labels != node.metadata.labels
             or before.spec.taints != node.spec.taints
             or before.status.declared_features != node.status.declared_features
         ):
             self.layout += 1
+            self.daemon_changes.touch(row)
         self._nodes[row] = node
         if not self.live[row]:
             self.live[row] = True
@@ -313,6 +317,7 @@ class NodeTable:
         self.zones.remove(row)
         self.changes.touch(row)
         self.node_changes.touch(row)
+        self.daemon_changes.touch(row)
         self._release_if_empty(row)
 
     def add_pod(self, info: PodInfo, name: str) -> None:
@@ -327,6 +332,8 @@ class NodeTable:
         self._pods[row][info.uid] = info
         self._pods_log.touch(row)
         self._count(row, taken, non_zero, 1)
+        if info.pod.metadata.is_of_daemon_set:
+            self.daemon_changes.touch(row)
         self.pod_counts.add(row, info)
         if info.affinity_terms.carried:
             self.carried_terms.add(row, info)
@@ -348,6 +355,8 @@ class NodeTable:
         info = self._pods[row].pop(uid)
         self._pods_log.touch(row)
         self._count(row, info.taken, info.taken_non_zero, -1)
+        if info.pod.metadata.is_of_daemon_set:
+            self.daemon_changes.touch(row)
         self.pod_counts.remove(row, info)
         if info.affinity_terms.carried:
             self.carried_terms.remove(row, info)
@@ -372,6 +381,8 @@ class NodeTable:
             return False
         self._pods[row][info.uid] = info
         self._pods_log.touch(row)
+        if before.pod.metadata.owner_references != info.pod.metadata.owner_references:  # adopted or orphaned
+            self.daemon_changes.touch(row)
         if same_spec and label_group_key(info) == label_group_key(before):  # most updates concern only the status
             return True
         if not same_spec or self._metadata_differs(row, before, info):
