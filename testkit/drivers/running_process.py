@@ -58,12 +58,15 @@ class RunningProcess:
         return None
 
 
-def a_process(api: ClusterApi, *, clock: Clock | None = None, election: Any = ALONE, **config: Any) -> RunningProcess:
+def a_process(
+    api: ClusterApi, *, clock: Clock | None = None, election: Any = ALONE, user_plugins: Any = (), **config: Any
+) -> RunningProcess:
     row = row_of("1.37")
     registry = MetricRegistry()
+    document = decoded(a_document(leaderElection=election, **config))
     process = Process(
         RunOptions(),
-        EffectiveConfig(row, features_of(row), decoded(a_document(leaderElection=election, **config)), ()),
+        EffectiveConfig(row, features_of(row), document, (), dict(user_plugins)),
         registry,
         ClientMetrics(registry),
         api,

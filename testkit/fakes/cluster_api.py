@@ -20,10 +20,16 @@ from berth.kube.transport import JSON, MaySend
 PODS = "/api/v1/pods"
 NODES = "/api/v1/nodes"
 NAMESPACES = "/api/v1/namespaces"
+DAEMON_SETS = "/apis/apps/v1/daemonsets"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 EVENTS = "/apis/events.k8s.io/v1/namespaces/default/events"
 LEASE_EVENTS = "/api/v1/namespaces/kube-system/events"
 BINDING = "/binding"
+_DISCOVERY = {  # by path: the kind that must be served, and the answer
+    "/api/v1": (NAMESPACES, {"resources": [{"name": "namespaces"}]}),
+    "/apis": (DAEMON_SETS, {"groups": [{"versions": [{"groupVersion": "apps/v1"}]}]}),
+    "/apis/apps/v1": (DAEMON_SETS, {"resources": [{"name": "daemonsets"}]}),
+}
 
 
 class ClusterApi:
@@ -72,6 +78,11 @@ class ClusterApi:
         """Serve a third kind, without objects."""
         self._objects[NAMESPACES] = {}
         self._watches[NAMESPACES] = []
+
+    def serve_daemon_sets(self) -> None:
+        """Serve DaemonSets too, without objects."""
+        self._objects[DAEMON_SETS] = {}
+        self._watches[DAEMON_SETS] = []
 
     def placements(self) -> dict[str, str]:
         """The nodes of the pods that have one, by the pods' names."""
@@ -205,8 +216,9 @@ class ClusterApi:
         if method == "GET" and path in self._objects:
             items = [*self._objects[path].values()]
             return {"metadata": {"resourceVersion": str(self._version)}, "items": items}
-        if path == "/api/v1" and NAMESPACES in self._objects:
-            return {"resources": [{"name": "namespaces"}]}
+        kind, discovery = _DISCOVERY.get(path, ("", None))
+        if kind in self._objects:
+            return discovery
         if path.startswith(LEASES):
             return self._answer_for_lease(method, content)
         if path.endswith(BINDING):

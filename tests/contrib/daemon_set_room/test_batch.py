@@ -59,10 +59,9 @@ def test_a_reclaim_evicts_nobody_for_a_broken_daemon_set(is_gang, cpu):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_gang", [False, True], ids=["a pod", "a gang"])
-@pytest.mark.parametrize("change", [a_daemon_set(generation=2), a_daemon_set("other")], ids=["edited", "added"])
-def test_a_job_keeps_its_drained_nodes_during_a_wait(change, is_gang):
+def test_a_job_keeps_its_drained_nodes_during_a_wait(is_gang):
     running = [small_job(number, on=NODES[number // 4]) for number in range(8)]
-    world = world_of(a_daemon_set(), *running)
+    world = world_of(a_daemon_set(nodeSelector={"agent": "yes"}), *running)
     pods = submit_gang(world, "4") if is_gang else [a_pod(namespace="owner", cpu="4")]
     if not is_gang:
         world.update(*pods)
@@ -73,7 +72,7 @@ def test_a_job_keeps_its_drained_nodes_during_a_wait(change, is_gang):
     (reservation,) = world._scheduler.dry_runs().cluster.reservations
     *drained, last = [job for number, job in enumerate(running) if NODES[number // 4] in reservation.node_names]
     world.delete(*drained)
-    world.update(change)
+    world.update(*(a_node(name, cpu="4", labels={"agent": "yes"}) for name in NODES))
     world.advance(30)
     world.delete(last)
     world.advance(30)

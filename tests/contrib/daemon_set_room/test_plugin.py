@@ -11,7 +11,6 @@ from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import Viewer
 
 KEEP_S = 120
-PAUSE_S = 4 * KEEP_S
 DAY_S = 86400
 HIGH = an_object("scheduling.k8s.io/v1", "PriorityClass", "high", value=1000)
 WHOLE = a_pod("whole", cpu="4")
@@ -76,7 +75,6 @@ def test_the_message_has_the_time_and_no_name_and_the_pod_starts_then():
         pytest.param(a_daemon_set(cpu="much"), node(), False, id="a quantity is invalid"),
         pytest.param(a_daemon_set(containers="none"), node(), False, id="a field has the wrong type"),
         pytest.param(a_daemon_set() | {"spec": {}}, node(), False, id="it has no template"),
-        pytest.param(a_daemon_set(selector={"matchExpressions": [{}]}), node(), False, id="its selector is invalid"),
         pytest.param(
             a_daemon_set(metadata={"deletionTimestamp": "2030-01-07T11:00:00Z"}), node(), False, id="it is in deletion"
         ),
@@ -90,20 +88,13 @@ def test_an_invalid_daemon_set_does_not_cost_a_valid_one_its_room():
     assert keeps_room(world_of(a_daemon_set("bad", cpu="much"), a_daemon_set(), node()))
 
 
-@pytest.mark.parametrize(
-    "expression",
-    [
-        {"key": "app", "operator": "In", "values": ["other", "agent"]},
-        {"key": "app", "operator": "Exists"},
-        {"key": "app", "operator": "NotIn", "values": ["web"]},
-    ],
-    ids=lambda each: each["operator"],
-)
-def test_a_selector_with_expressions_finds_the_pod(expression):
-    world = world_of(a_daemon_set(selector={"matchExpressions": [expression]}), node())
+def test_a_pod_counts_from_when_the_daemon_set_adopts_it():
+    owned = a_daemon_pod("n1", cpu="0")
+    orphan = a_pod(owned.metadata.name, namespace=owned.metadata.namespace, labels={"app": "agent"}, cpu="0", on="n1")
+    world = world_of(a_daemon_set(), node(), orphan)
     assert keeps_room(world)
-    world.update(a_daemon_pod("n1"))
-    assert world.place(a_pod(cpu="3")).node == "n1"
+    world.update(owned)
+    assert not keeps_room(world)
 
 
 def test_the_room_of_a_deleted_daemon_set_is_free_at_once():
@@ -148,31 +139,21 @@ def test_a_daemon_pod_that_fails_again_and_again_gets_room_once():
     assert kept == [True, *[False] * 5]
 
 
-def test_a_new_generation_gets_room_again():
-    world = world_of(a_daemon_set(), node(), WHOLE)
-    world.advance(KEEP_S + PAUSE_S + 1)
-    world.update(a_daemon_set(generation=2))
-    assert keeps_room(world)
-
-
 @pytest.mark.parametrize("how", ["edited", "recreated", "renamed"])
-def test_a_broken_daemon_set_that_changes_every_minute_gets_a_fifth_of_the_time(how):
+def test_a_broken_daemon_set_that_changes_every_minute_blocks_no_running_node(how):
     world = world_of(node())
-    kept = []
-    for number in range(1, 21):
+    for number in range(1, 5):
         name = f"agent{number}" if how == "renamed" else "agent"
         daemon_set = a_daemon_set(name, generation=number, metadata={} if how == "edited" else {"uid": f"u{number}"})
         world.update(daemon_set)
-        kept.append(keeps_room(world))
+        assert not keeps_room(world)
         world.advance(60)
         if how != "edited":
             world.delete(daemon_set)
-            assert not keeps_room(world)
-    assert kept == ([True] * 2 + [False] * 8) * 2
 
 
 def test_a_healthy_daemon_set_gets_room_for_each_of_its_quick_rollouts():
-    world = world_of(node())
+    world = world_of(a_daemon_set(), node())
     for generation in range(1, 8):
         world.update(a_daemon_set(generation=generation))
         assert keeps_room(world)
@@ -182,13 +163,82 @@ def test_a_healthy_daemon_set_gets_room_for_each_of_its_quick_rollouts():
         world.delete(WHOLE, a_daemon_pod("n1"))
 
 
-def test_the_pod_of_a_healthy_daemon_set_does_not_end_the_pause_for_a_broken_one():
-    world = world_of(a_daemon_set(), a_daemon_set("broken"), node(), WHOLE)
-    world.update(a_daemon_pod("n1", cpu="0"))
+@pytest.mark.usefixtures("without_reports")
+@pytest.mark.parametrize("before", [node(taints=[NOT_READY], labels={"a": "b"}), node()], ids=["a taint", "a label"])
+def test_a_starting_node_keeps_room_for_a_daemon_set_that_is_younger_than_itself(before):
+    world = world_of(before)
+    world.place(a_pod("attempt", cpu="0"))
+    world.update(a_daemon_set(nodeSelector={"a": "b"}), node(labels={"a": "b"}))
+    assert keeps_room(world)
+
+
+@pytest.mark.parametrize(("created", "is_kept"), [("11:50:00", True), ("11:40:00", False)], ids=["young", "old"])
+def test_a_new_leader_waits_only_on_young_nodes(created, is_kept):
+    world = world_of(a_daemon_set(), node(metadata={"creation_timestamp": f"2030-01-07T{created}Z"}))
+    assert keeps_room(world) == is_kept
+
+
+def new_node_keeps_room(world, name):
+    world.update(node(name, labels={"name": name}))
+    pod = a_pod(f"for-{name}", cpu="4", node_selector={"name": name})
+    outcome = world.place(pod)
+    assert outcome.node or REASON in outcome.message
+    assert world.faults == []
+    return not outcome.node
+
+
+def test_an_overdue_daemon_set_gets_no_room_on_new_nodes_until_one_of_its_pods_arrives():
+    world = world_of(a_daemon_set())
+    assert new_node_keeps_room(world, "n1")
     world.advance(KEEP_S + 1)
-    for generation in (2, 3):
-        world.update(a_daemon_set("broken", generation=generation))
-        assert not keeps_room(world)
+    assert not new_node_keeps_room(world, "n2")
+    world.delete(node("n1"), node("n2"))
+    world.update(a_daemon_set(generation=2))
+    world.advance(5 * KEEP_S)
+    assert not new_node_keeps_room(world, "n3")
+    world.update(a_daemon_pod("n3", cpu="0"))
+    assert new_node_keeps_room(world, "n4")
+
+
+def test_the_wait_of_a_later_node_ends_when_the_daemon_set_becomes_overdue():
+    world = world_of(a_daemon_set(), node())
+    world.advance(KEEP_S - 10)
+    assert new_node_keeps_room(world, "n2")
+    world.advance(20)
+    assert nodes_of(world, [a_pod("for-n2")]) == ["n2"]
+
+
+def test_an_overdue_daemon_set_does_not_cost_a_healthy_one_its_room():
+    world = world_of(a_daemon_set(), a_daemon_set("broken", cpu="2"), node(), a_daemon_pod("n1"))
+    world.advance(2 * KEEP_S)
+    assert new_node_keeps_room(world, "n2")
+    assert world.place(a_pod(cpu="3", node_selector={"name": "n2"})).node == "n2"
+
+
+@pytest.mark.parametrize(
+    ("others", "is_kept"),
+    [
+        pytest.param([a_daemon_pod("n0"), a_pod("full", cpu="4", on="n1")], True, id="the node is full"),
+        pytest.param([a_daemon_pod("n0")], False, id="the pod would fit"),
+        pytest.param([a_pod(name, cpu="4", on=name) for name in ("n0", "n1")], False, id="no node has its pod"),
+    ],
+)
+def test_a_node_that_lacks_the_pod_makes_its_daemon_set_overdue_without_any_attempt(others, is_kept):
+    world = world_of(a_daemon_set(), node("n0"), node(), *others)
+    world.advance(2 * KEEP_S)
+    assert new_node_keeps_room(world, "n2") == is_kept
+
+
+@pytest.mark.parametrize("is_broken", [False, True], ids=["no pod is missing", "a DaemonSet is overdue"])
+def test_the_plugin_is_not_called_for_pods_while_no_node_keeps_room(is_broken, monkeypatch):
+    world = world_of(a_daemon_set(), node(), *([] if is_broken else [a_daemon_pod("n1")]))
+    world.advance(2 * KEEP_S)
+    world.place(a_pod("first", cpu="100m"))
+    monkeypatch.setattr(DaemonSetRoom, "pre_filter", lambda *_: "the plugin was called")
+    pods = [a_pod(f"p{number}", cpu="100m") for number in range(3)]
+    world.update(*pods)
+    world.delete(a_pod("first"))
+    assert (nodes_of(world, pods), world.place(a_pod(cpu="100m")).node) == (["n1"] * 3, "n1")
 
 
 @pytest.mark.slow
@@ -207,14 +257,17 @@ def test_a_pod_that_is_deleted_days_later_gets_room_each_time(is_idle):
 
 def test_deleted_nodes_and_daemon_sets_are_forgotten():
     world = world_of(a_daemon_set(), a_daemon_set("other"), node("n0"), node(), WHOLE)
-    world.advance(KEEP_S + 1)
+    world.update(a_daemon_pod("n1", cpu="0"))
     world.delete(node("n0"), a_daemon_set("other"))
     assert not keeps_room(world)
+    world.delete(a_daemon_pod("n1"))
+    world.advance(KEEP_S - 1)
     assert world.plugin(DaemonSetRoom).waits.ends_s.shape == (1, 1)
     world.update(merge_patch(world.get(node()), {"metadata": {"uid": "replacement"}}))
-    assert keeps_room(world)
+    assert "(not before 2030-01-07T12:03:59Z)" in world.place(WHOLE).message
 
 
+@pytest.mark.usefixtures("without_reports")
 def test_a_dry_run_starts_no_wait():
     world = world_of(a_daemon_set(), node())
     assert REASON in dry_runs_of(world).attempt(WHOLE).status.message

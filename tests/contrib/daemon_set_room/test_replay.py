@@ -12,7 +12,7 @@ from testkit.drivers.with_extenders import GPU, ClusterWithExtenders, a_gpu_pod
 from berth.cli.commands.replay import replay
 from berth.contrib.daemon_set_room.plugin import DaemonSetRoom
 from berth.core.extending.plugin_class import describe
-from berth.core.extending.watches import watch_kind
+from berth.core.extending.watches import kind_of
 from berth.core.messages.extender_calls import FilterReply
 from berth.core.registry import IN_TREE
 from berth.testing import a_node, a_pod, a_pod_group, a_world
@@ -97,7 +97,7 @@ def test_a_decision_with_an_extender_is_equal(replayed):
     world.now_s = 2e9  # `not_before` wants a real date
     world.tick()
     tape = Tape(world.scheduler)
-    world.put(watch_kind("apps/v1", "daemonsets"), Object(a_daemon_set()))
+    world.put(kind_of(DaemonSetRoom.daemon_sets), Object(a_daemon_set()))
     world.add(a_daemon_pod("n1", cpu="0"), a_daemon_pod("n2", cpu="0"))
     assert world.add(a_gpu_pod()).asked() == ["filter p n1 n2"]
     world.reply(FilterReply(["n1", "n2"]))

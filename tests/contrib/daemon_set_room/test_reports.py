@@ -5,7 +5,7 @@ from testkit.builders.daemon_sets import NAMESPACE, a_daemon_pod, a_daemon_set
 
 from berth.contrib.daemon_set_room.plugin import DaemonSetRoom
 from berth.contrib.daemon_set_room.reports import METRIC
-from berth.testing import a_node, a_pod, a_world
+from berth.testing import a_node, a_world
 from berth.v1 import ApiError
 
 KEEP_S = 120
@@ -66,9 +66,3 @@ def test_a_rejected_event_is_logged_and_posted_later(caplog):
     world.api.answer("POST", EVENTS, None)
     world.advance(2 * KEEP_S)
     assert (overdue_nodes("denied"), len(events(world))) == (3, 2)
-
-
-def test_a_report_uses_up_no_wait():
-    world = a_world(NODES[0], a_daemon_set("unseen"), plugins=[DaemonSetRoom])
-    world.advance(2 * KEEP_S)
-    assert world.place(a_pod(cpu="4")).node is None

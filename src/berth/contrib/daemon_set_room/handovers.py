@@ -7,8 +7,8 @@ pod does not fit on a full node. The node keeps the 300m for two minutes, so a r
 Pods that the kubelet rejects, and that the controller replaces again and again, do not stay that long. Each handover
 thus follows an equal time in which the DaemonSet has really used the room.
 
-A leader knows the old pod only if it has tried to schedule some pod while the old pod was on the node. So after a
-failover, a node reserves nothing for a larger successor that is already pending.
+A leader knows only the old pods that it has seen on their nodes. So after a failover, a node reserves nothing for a
+successor that is already pending.
 """
 
 import math

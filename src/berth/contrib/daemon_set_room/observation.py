@@ -18,12 +18,16 @@ class Observation(NamedTuple):
     Attributes:
         uids, generations: identify the rows. A uid includes the namespace and the name, because files may lack uids.
         node_ids: identify the columns.
+        node_versions: for each node, a number that changes with its labels and taints.
+        created_s: for each node, the time of its creation, which is infinite if it is unknown.
         states: `UNWANTED`, `MISSING`, or the time at which the pod was scheduled, which is infinite if it is unknown.
     """
 
     uids: tuple[Hashable, ...] = ()
     generations: tuple[int, ...] = ()
     node_ids: Floats = np.zeros(0)
+    node_versions: Floats = np.zeros(0)
+    created_s: Floats = np.zeros(0)
     states: Floats = np.zeros((0, 0))
 
     @property
@@ -36,23 +40,17 @@ class Observation(NamedTuple):
 
     def equals(self, other: Observation) -> bool:
         has_same_rows = self.uids == other.uids and self.generations == other.generations
-        has_same_columns = np.array_equal(self.node_ids, other.node_ids)
-        return has_same_rows and has_same_columns and np.array_equal(self.states, other.states)
+        pairs = (self.node_ids, other.node_ids), (self.node_versions, other.node_versions), (self.states, other.states)
+        return has_same_rows and all(np.array_equal(own, others) for own, others in pairs)
 
 
 class Rearrangement:
-    """Moves the values that belong to the observation *old* to the rows and columns of *new*.
+    """Moves the values that belong to the observation *old* to the rows and columns of *new*."""
 
-    With *by_generation*, an edited DaemonSet counts as a new one.
-    """
-
-    def __init__(self, old: Observation, new: Observation, *, by_generation: bool = False) -> None:
-        old_keys, new_keys = (
-            tuple(zip(each.uids, each.generations, strict=True)) if by_generation else each.uids for each in (old, new)
-        )
-        self._is_needed = old_keys != new_keys or not np.array_equal(old.node_ids, new.node_ids)
+    def __init__(self, old: Observation, new: Observation) -> None:
+        self._is_needed = old.uids != new.uids or not np.array_equal(old.node_ids, new.node_ids)
         if self._is_needed:
-            self._rows = _positions(new_keys, old_keys)
+            self._rows = _positions(new.uids, old.uids)
             self._columns = _positions(new.node_ids.tolist(), old.node_ids.tolist())
 
     def of_matrix(self, matrix: Floats, default: float) -> Floats:
@@ -60,6 +58,9 @@ class Rearrangement:
             return matrix
         padded = np.pad(matrix, (0, 1), constant_values=default)  # the position -1 selects the padding
         return padded[np.ix_(self._rows, self._columns)]
+
+    def of_daemons(self, values: Floats, default: float) -> Floats:
+        return np.append(values, default)[self._rows] if self._is_needed else values
 
     def of_nodes(self, values: Floats, default: float) -> Floats:
         return np.append(values, default)[self._columns] if self._is_needed else values

@@ -9,19 +9,21 @@ A node keeps room for a missing DaemonSet pod only while all of these hold:
 The plugin takes no part in the searches for victims and for nodes to reserve. It would take a victim for a missing pod,
 and a wait of minutes would cause extra evictions or end a reservation of hours.
 
-The CPU time that the plugin adds to each pod grows with the number of DaemonSets.
+While no node keeps room, Berth does not call the plugin until a node, a DaemonSet or one of its pods changes.
 """
 
 import asyncio
 import math
 from collections.abc import Collection, Sequence
 from contextlib import closing
+from datetime import datetime
 from hashlib import blake2b
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
-from berth.contrib.daemon_set_room.daemons import Daemon, read_daemon
+from berth.contrib.daemon_set_room.daemons import Daemon, pod_requests, read_daemon, states_of
 from berth.contrib.daemon_set_room.observation import Floats, Observation
 from berth.contrib.daemon_set_room.reports import Reports
 from berth.contrib.daemon_set_room.room import Claim, room_in_the_way
@@ -45,7 +47,7 @@ from berth.v1 import (
 REASON: Final = "node(s) kept room for a DaemonSet's pod"
 """Everyone who may read the rejected pod sees this text, so it names no DaemonSet."""
 
-_NODE_ID_BYTES: Final = 6  # `Nodes.cached` stores float64, which is exact up to 53 bits
+_DIGEST_BYTES: Final = 6  # `Nodes.cached` stores float64, which is exact up to 53 bits
 _LONGEST_KEEP_S: Final = 3600  # a healthy controller needs seconds, and a broken DaemonSet idles nodes for this long
 _USUAL_RESOURCES: Final = ("cpu", "memory", "pods")  # an old pod may request them although no template does
 
@@ -71,10 +73,12 @@ class DaemonSetRoom(Plugin):
     looks_at = "pods"
     ignorable = True  # the room is a convenience, which is not worth a failed pod
     skips_what_ifs = True
-    run_only_reports = True
+    run_only_reports = True  # without `run`, the next attempt notices the same changes
     args: DaemonSetRoomArgs
-    daemon_sets = Watch("apps/v1", "daemonsets")
-    classes = Watch("scheduling.k8s.io/v1", "priorityclasses")
+    daemon_sets = Watch("apps/v1", "daemonsets", if_forbidden="DaemonSetRoom keeps no room for their pods")
+    classes = Watch(
+        "scheduling.k8s.io/v1", "priorityclasses", if_forbidden="DaemonSetRoom assumes the priority 0 for DaemonSets"
+    )
     posts_events = Permission("events.k8s.io/v1", "events", "create")
 
     def __init__(self) -> None:
@@ -91,7 +95,9 @@ class DaemonSetRoom(Plugin):
         """Update the waits of all nodes. The filter cannot, because it does not see nodes that are full."""
         waits = self._current_waits()
         if not self.is_dry_run():
-            self.waits = waits
+            self._keep(waits)
+        if not waits.running:
+            self.skip_until_change()
         claims = self._claims(pod, waits)
         pod.memo[Claim] = claims
         return None if claims else SKIP
@@ -106,12 +112,13 @@ class DaemonSetRoom(Plugin):
         return {not_before(end_s, REASON): ends_s == end_s for end_s in np.unique(ends_s[ends_s < math.inf]).tolist()}
 
     async def run(self) -> None:
-        """Report the DaemonSets whose pods do not come. This starts no wait."""
+        """Follow the cluster even while no pod is pending, and report the DaemonSets whose pods do not come."""
         keep_for_s = self.args.keep_for.seconds
         with closing(Reports(self.api, keep_for_s)) as reports:
             while True:
-                self._read_daemon_sets()
-                await reports.update(self._daemons, self._observation(), self.now())
+                self._keep(self._current_waits())
+                counts = np.count_nonzero(self.waits.due_s <= self.now(), axis=1).tolist()
+                await reports.update(self._daemons, counts, self.now())
                 await asyncio.sleep(keep_for_s / 2)
 
     def daemons_in_the_way(self, pod: Pod, node_names: frozenset[str]) -> list[Daemon]:
@@ -121,31 +128,40 @@ class DaemonSetRoom(Plugin):
         kept = room_in_the_way(pod, nodes, self._claims(pod, self._current_waits()))
         return [room.daemon for room in kept if room.ends_s[is_asked].any()]
 
+    def _keep(self, waits: Waits) -> None:
+        if waits.overdue_uids() != self.waits.overdue_uids():
+            self.changed()  # the room comes or goes on nodes that have not changed themselves
+        self.waits = waits
+
     def _current_waits(self) -> Waits:
         self._read_daemon_sets()
-        if not self._daemons and not self.waits.deadlines_s.any():  # a deadline outlasts a recreated DaemonSet
-            return Waits()
         seen = self._observation()
         # Reading the time makes cached results expire each second, so a cluster without waits avoids that.
         has_wait_ended = self.waits.next_end_s < math.inf and self.waits.next_end_s <= self.now()
         if self.waits.seen.equals(seen) and not has_wait_ended:
             return self.waits
-        by_daemon = self.nodes.cached(self._pod_requests, (self._presence_inputs, self._resources))
-        requests = {name: by_daemon[:, index] for index, name in enumerate(self._resources)}
-        return self.waits.after_seeing(seen, requests, self.now(), self.args.keep_for.seconds)
+        version = self._presence_inputs, self._resources
+        amounts = self.nodes.cached(self._pod_requests, version, only_daemon_pods=True)
+        requests = dict(zip(self._resources, amounts, strict=True))
+        return self.waits.after_seeing(seen, requests, self._fits, self.now(), self.args.keep_for.seconds)
 
     def _observation(self) -> Observation:
-        rows = self.nodes.cached(self._observe, self._presence_inputs)
-        return Observation(self._uids, self._generations, rows[0], rows[1:])
+        nodes = self.nodes
+        ids, versions, created_s = nodes.cached(_identify, only_daemon_pods=True)
+        states = nodes.cached(self._states, self._presence_inputs, only_daemon_pods=True)
+        return Observation(self._uids, self._generations, ids, versions, created_s, states)
 
-    def _observe(self, nodes: Nodes) -> Floats:
-        """Return one row with the IDs of the nodes, and one row with the states of each DaemonSet."""
-        return np.array([list(map(_node_id, nodes)), *(daemon.states(nodes) for daemon in self._daemons)], np.float64)
+    def _states(self, nodes: Nodes) -> Floats:
+        return states_of(self._daemons, nodes)
 
     def _pod_requests(self, nodes: Nodes) -> Floats:
-        """Return the requests of the DaemonSets' pods, in shape (DaemonSets, resources, nodes)."""
-        requests = [daemon.pod_requests(nodes, self._resources) for daemon in self._daemons]
-        return np.reshape(requests, (len(self._daemons), len(self._resources), len(nodes)))
+        return pod_requests(self._daemons, nodes, self._resources)
+
+    def _fits(self, row: int) -> NDArray[np.bool_]:
+        nodes = self.nodes
+        requests = self._daemons[row].requests.items()
+        enough = [nodes.allocatable(name) - nodes.requested(name) >= amount for name, amount in requests]
+        return np.asarray(np.all(enough, axis=0))
 
     def _read_daemon_sets(self) -> None:
         """Refresh the cached `Daemon`s. A DaemonSet is read again only if more than its status has changed."""
@@ -168,9 +184,7 @@ class DaemonSetRoom(Plugin):
         self._resources = tuple(
             sorted({*_USUAL_RESOURCES, *(name for each in self._daemons for name in each.requests)})
         )
-        self._presence_inputs = [
-            (each.namespace, each.name, each.label_sets, each.shape.selection) for each in self._daemons
-        ]
+        self._presence_inputs = [(each.namespace, each.name, each.shape.selection) for each in self._daemons]
 
     def _claims(self, pod: Pod, waits: Waits) -> list[Claim]:
         """Return the claims that the pod must respect, the highest priority first."""
@@ -218,7 +232,20 @@ class DaemonSetRoom(Plugin):
         return int(min(defaults, default=0))
 
 
-def _node_id(node: Node) -> int:
-    """Return a number that differs for a new node with the name of a deleted one."""
-    text = f"{node.metadata.name}/{node.metadata.uid}"
-    return int.from_bytes(blake2b(text.encode(), digest_size=_NODE_ID_BYTES).digest())
+def _identify(nodes: Nodes) -> Floats:
+    """Return three rows: the `node_ids`, `node_versions` and `created_s` of an `Observation`."""
+    return np.array(list(map(_identity, nodes)), np.float64).reshape(-1, 3).T
+
+
+def _identity(node: Node) -> tuple[int, int, float]:
+    meta = node.metadata
+    node_id = _digest((meta.name, meta.uid))  # a new node may have the name of a deleted one
+    version = _digest((sorted(meta.labels.items()), node.spec.taints))
+    try:
+        return node_id, version, datetime.fromisoformat(meta.creation_timestamp or "").timestamp()
+    except ValueError:  # a node from a file may have no valid time
+        return node_id, version, math.inf
+
+
+def _digest(value: object) -> int:
+    return int.from_bytes(blake2b(repr(value).encode(), digest_size=_DIGEST_BYTES).digest())

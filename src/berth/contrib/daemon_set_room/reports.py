@@ -1,7 +1,6 @@
 """Reports the DaemonSets whose pods do not come, in a metric and in events on the DaemonSet."""
 
 import logging
-import math
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from functools import cache
@@ -9,11 +8,9 @@ from hashlib import blake2b
 from http import HTTPStatus
 from typing import Any, Final
 
-import numpy as np
 from prometheus_client import Gauge
 
 from berth.contrib.daemon_set_room.daemons import Daemon
-from berth.contrib.daemon_set_room.observation import Floats, Observation, Rearrangement
 from berth.v1 import Api, ApiError
 
 _LOG = logging.getLogger(__name__)
@@ -31,21 +28,16 @@ def _gauge() -> Gauge:
 
 
 class Reports:
-    """Follows how long each pod has been missing. No decision depends on this, so it needs no pending pods."""
+    """The series of the metric, and the events that were posted."""
 
     def __init__(self, api: Api, keep_for_s: float) -> None:
         self._api = api
         self._keep_for_s = keep_for_s
-        self._seen = Observation()
-        self._missing_since_s: Floats = np.zeros((0, 0))
         self._series: set[tuple[str, str]] = set()
         self._posted: set[str] = set()  # the names of this period's events
 
-    async def update(self, daemons: Sequence[Daemon], seen: Observation, now_s: float) -> None:
-        since_s = Rearrangement(self._seen, seen).of_matrix(self._missing_since_s, math.inf)
-        self._seen = seen
-        self._missing_since_s = np.where(seen.is_missing, np.minimum(since_s, now_s), math.inf)
-        counts = np.count_nonzero(self._missing_since_s <= now_s - self._keep_for_s, axis=1).tolist()
+    async def update(self, daemons: Sequence[Daemon], counts: Sequence[int], now_s: float) -> None:
+        """*counts* has, for each of the *daemons*, the number of nodes that have lacked its pod for too long."""
         overdue = [(daemon, count) for daemon, count in zip(daemons, counts, strict=True) if count]
         self._set_series({(daemon.namespace, daemon.name): count for daemon, count in overdue})
         by_event = {_event_name(daemon, now_s): (daemon, count) for daemon, count in overdue}
