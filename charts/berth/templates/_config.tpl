@@ -8,6 +8,7 @@ Each step takes root and config, changes config in place, and prints nothing.
 {{- include "berth.config.setLease" $step -}}
 {{- include "berth.config.nameProfiles" $step -}}
 {{- include "berth.config.addPlugins" $step -}}
+{{- include "berth.config.addDefaultRoom" $step -}}
 {{- include "berth.config.addQuotaArgs" $step -}}
 {{- include "berth.config.addPackingArgs" $step -}}
 {{- include "berth.config.addTopologyArgs" $step -}}
@@ -63,6 +64,26 @@ Each step takes root and config, changes config in place, and prints nothing.
   {{- if and $isWanted (not (has $name $own)) -}}
     {{- range $.config.profiles -}}
       {{- include "berth.enablePlugin" (dict "profile" . "name" $name) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Enables DaemonSetRoom beside kube-scheduler, which binds a new node's DaemonSet pods while Berth fills that node.
+A profile that disables the plugin, or all plugins at one of its points, stays as it is.
+*/}}
+{{- define "berth.config.addDefaultRoom" -}}
+{{- $isUnset := kindIs "invalid" .root.Values.daemonSetRoom -}}
+{{- $own := include "berth.enabledPlugins" .config.profiles | fromJsonArray -}}
+{{- if and $isUnset (eq .root.Values.mode "second") (not (has "DaemonSetRoom" $own)) -}}
+  {{- range $profile := .config.profiles -}}
+    {{- $disabled := list -}}
+    {{- range $point := pick ($profile.plugins | default dict) "multiPoint" "preFilter" "filter" -}}
+      {{- range ($point | default dict).disabled }}{{ $disabled = append $disabled .name }}{{ end -}}
+    {{- end -}}
+    {{- if not (or (has "DaemonSetRoom" $disabled) (has "*" $disabled)) -}}
+      {{- include "berth.enablePlugin" (dict "profile" $profile "name" "DaemonSetRoom") -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}
