@@ -4,12 +4,11 @@ At its default rate, such a backlog takes 15,000 pods. A low rate limit gives th
 """
 
 import itertools
-import threading
 import time
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, nullcontext
 
+from testkit.live.background import repeated
 from testkit.live.device_claims import a_device_claim, a_pod_with, a_slice
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene, condition_of
@@ -29,22 +28,9 @@ def _a_plain_pod(**spec):
     return a_pod(f"plain-{next(_numbers)}", **spec)
 
 
-@contextmanager
-def _arrivals(scene: Scene, every_s: float, **spec: str) -> Iterator[None]:
+def _arrivals(scene: Scene, every_s: float, **spec: str) -> AbstractContextManager[None]:
     """Keep creating plain pods for kube-scheduler."""
-    has_ended = threading.Event()
-
-    def create() -> None:
-        while not has_ended.wait(every_s):
-            scene.create(_a_plain_pod(**spec))
-
-    with ThreadPoolExecutor(1) as pool:
-        stream = pool.submit(create)
-        try:
-            yield
-        finally:
-            has_ended.set()
-        stream.result()
+    return repeated(lambda: scene.create(_a_plain_pod(**spec)), every_s)
 
 
 def _build_backlog(scene: Scene) -> None:

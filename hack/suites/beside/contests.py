@@ -3,7 +3,8 @@
 from collections.abc import Callable
 from functools import partial
 
-from hack.suites.beside.stage import CASTS, TITLES, Faults, MultiSchedulerStage, clear
+from hack.suites.beside.casts import Cast
+from hack.suites.beside.stage import Faults, MultiSchedulerStage, clear
 from testkit.live import contested_resources
 from testkit.live.contested_resources import Outcome, Table, a_table
 from testkit.live.scene import FAST
@@ -24,14 +25,14 @@ SCENES: dict[str, Callable[[Table], Outcome]] = {
 _WITH_DEFAULT_RATE_LIMIT = {"new-nodes"}
 
 
-def play(stage: MultiSchedulerStage, name: str, cast: str) -> Faults:
+def play(stage: MultiSchedulerStage, name: str, cast: Cast) -> Faults:
     """Play a scene, and print its figures."""
     with stage.play(cast, {} if name in _WITH_DEFAULT_RATE_LIMIT else FAST) as scene:
-        with a_table(scene, CASTS[cast]) as table:
+        with a_table(scene, cast.scheduler_name) as table:
             outcome = SCENES[name](table)
         faults = Faults(len(outcome.refused), clear(scene))
     wait = "got no room" if outcome.wait_s is None else f"waited {outcome.wait_s:.2f} s"
     figures = f"{wait}, {len(outcome.evicted)} evictions, {faults.num_refused} refused"
     placeholders = f"{table.kubelets.num_placeholders} placeholders made, {faults.num_placeholders_left} left"
-    print(f"{name}, {TITLES[cast]}:", "; ".join(filter(None, [figures, placeholders, outcome.remark])))
+    print(f"{name}, {cast.title}:", "; ".join(filter(None, [figures, placeholders, outcome.remark])))
     return faults

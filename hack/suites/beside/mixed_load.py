@@ -4,10 +4,11 @@ import os
 import time
 from typing import NamedTuple
 
+from hack.suites.beside.casts import Cast
 from hack.suites.beside.controllers import DISKS, Controllers
 from hack.suites.beside.figures import Column, column_of, share_in_use
 from hack.suites.beside.plan import Plan, node_names
-from hack.suites.beside.stage import CASTS, Faults, MultiSchedulerStage, clear
+from hack.suites.beside.stage import Faults, MultiSchedulerStage, clear
 from testkit.live.manifests import a_node
 from testkit.live.shared_nodes import SLOTS
 from testkit.live.volume_claims import a_class
@@ -21,10 +22,10 @@ class Result(NamedTuple):
     num_evictions: int
 
 
-def play(stage: MultiSchedulerStage, plan: Plan, cast: str) -> Result:
+def play(stage: MultiSchedulerStage, plan: Plan, cast: Cast) -> Result:
     with stage.play(cast) as scene:
         scene.create(a_class(DISKS), *(a_node(name, cpu=str(SLOTS)) for name in node_names()))
-        with Controllers(scene.api, CASTS[cast]) as cluster:
+        with Controllers(scene.api, cast.scheduler_name) as cluster:
             for workload in plan.initial:
                 cluster.start(workload)
             num_initial = len(cluster.replicas)

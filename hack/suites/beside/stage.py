@@ -4,21 +4,21 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from hack.suites.beside.casts import BASELINE, Cast
+from hack.suites.beside.hidden_waits import HiddenWaits, sampling, serving_flags
 from testkit.live import shared_nodes
 from testkit.live.pod_groups import CustomGroups, install_crd
 from testkit.live.priorities import create_priority_classes
 from testkit.live.scene import FAST, Scene
-from testkit.live.shared_nodes import OURS, PLACEHOLDERS, THEIRS
+from testkit.live.shared_nodes import OURS, PLACEHOLDERS
 from testkit.servers.clusters import RealCluster
-from testkit.servers.controlplane import ControlPlane
+from testkit.servers.controlplane import ControlPlane, free_ports
+from testkit.servers.scheduler import SchedulerProcess
 
-# For each way to play, the scheduler name of the pods on Berth's side.
-CASTS = {"alone": THEIRS, "pair": OURS}
-TITLES = {"alone": "kube-scheduler alone", "pair": "with Berth"}
 _REMOVAL_S = 30.0  # for Berth to remove a placeholder whose pod is gone; many times its period, for a starved machine
 
 
@@ -27,6 +27,7 @@ class Faults(NamedTuple):
 
     num_refused: int
     num_placeholders_left: int
+    hides_waits: bool = False
 
 
 class MultiSchedulerStage(NamedTuple):
@@ -35,21 +36,46 @@ class MultiSchedulerStage(NamedTuple):
     plane: ControlPlane
     folder: Path
     overload: int
+    faults: list[Faults]
+
+    def count(self, cast: Cast, *faults: Faults) -> None:
+        """Keep the faults of a play, except those of the baseline, which is expected to give room twice."""
+        if cast != BASELINE:
+            self.faults.extend(faults)
 
     @contextmanager
-    def play(self, cast: str, connection: Mapping[str, Any] | None = FAST) -> Iterator[Scene]:
+    def play(
+        self, cast: Cast, connection: Mapping[str, Any] | None = FAST, *, starts_cast: bool = True
+    ) -> Iterator[Scene]:
         """Start schedulers that know nothing of earlier plays. Without a *connection*, only Berth starts."""
-        scene = Scene(RealCluster(self.plane), Path(tempfile.mkdtemp(dir=self.folder)))
+        scene = Scene(RealCluster(self.plane), Path(tempfile.mkdtemp(dir=self.folder)), cast.command())
+        waits = HiddenWaits()
         with ExitStack() as stack:
             stack.callback(scene.api.wipe, [PLACEHOLDERS, CustomGroups.path])
             stack.callback(scene.close)
             if connection is not None:
                 scene.watch_over(stack.enter_context(shared_nodes.kube_scheduler(scene, self.plane.assets, connection)))
                 shared_nodes.wait_for_kube_scheduler(scene)
-            if cast == "pair":
-                scene.start_scheduler(config=shared_nodes.CONFIG).wait_synced()
+                if cast == BASELINE:
+                    stack.enter_context(second_kube_scheduler(scene, self.plane.assets, connection))
+                    shared_nodes.wait_for_kube_scheduler(scene, OURS)
+            if cast.is_berth and starts_cast:
+                (port,) = free_ports(1)
+                flags = serving_flags(port, self.plane.admin_kubeconfig)
+                scene.start_scheduler(*flags, config=shared_nodes.CONFIG).wait_synced()
+                stack.enter_context(sampling(scene.api, port, waits))
             stack.enter_context(busy_processes(self.overload, self.plane.process_group))
             yield scene
+        if waits.finding:
+            print(f"FAILED, {cast.title}: {waits.finding}")
+            self.faults.append(Faults(0, 0, hides_waits=True))
+
+
+def second_kube_scheduler(
+    scene: Scene, assets: Path, connection: Mapping[str, Any]
+) -> AbstractContextManager[SchedulerProcess]:
+    """Run a kube-scheduler under Berth's scheduler name."""
+    return shared_nodes.kube_scheduler(scene, assets, connection, "second", profiles=[{"schedulerName": OURS}])
 
 
 @contextmanager
@@ -59,7 +85,7 @@ def a_stage(assets: Path, overload: int) -> Iterator[MultiSchedulerStage]:
         install_crd(scene.api)
         create_priority_classes(scene)
         shared_nodes.create_namespace(scene)
-        yield MultiSchedulerStage(plane, Path(folder), overload)
+        yield MultiSchedulerStage(plane, Path(folder), overload, [])
 
 
 @contextmanager
@@ -79,5 +105,10 @@ def clear(scene: Scene) -> int:
     """Delete all pods and nodes, and return the number of placeholders that Berth then leaves."""
     scene.api.wipe()
     scene.api.wipe([CustomGroups.path])
+    return num_placeholders_left(scene)
+
+
+def num_placeholders_left(scene: Scene) -> int:
+    """Give Berth time to remove the placeholders of deleted pods, and count those that remain."""
     shared_nodes.give_time(scene, lambda: not scene.api.items(PLACEHOLDERS), _REMOVAL_S)
     return len(scene.api.items(PLACEHOLDERS))

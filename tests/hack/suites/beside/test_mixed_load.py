@@ -72,6 +72,7 @@ def test_waits_are_given_as_median_and_95th_percentile():
         pytest.param(Faults(1, 0), False, True, id="a refused pod"),
         pytest.param(Faults(1, 0), True, False, id="a refused pod under overload"),
         pytest.param(Faults(0, 1), True, True, id="a placeholder that is left under overload"),
+        pytest.param(Faults(0, 0, hides_waits=True), True, True, id="a wait that the metrics miss"),
     ],
 )
 def test_the_verdict(faults, is_overloaded, fails):
@@ -81,7 +82,7 @@ def test_the_verdict(faults, is_overloaded, fails):
 def test_a_scene_that_needs_berth_cannot_be_asked_of_kube_scheduler_alone(capsys):
     with pytest.raises(SystemExit):
         parse(["--cast", "alone", "--only", "mixed", "restart"])
-    assert "only the pair plays restart" in capsys.readouterr().err
+    assert "only Berth plays restart" in capsys.readouterr().err
 
 
 def test_busy_processes_end_with_the_play():
