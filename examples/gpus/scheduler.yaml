@@ -1,4 +1,5 @@
 # The profile volcano that the chart makes of values.yaml, for berth simulate.
+# It lacks DaemonSetRoom, because a simulated DaemonSet's pods arrive at once.
 apiVersion: kubescheduler.config.k8s.io/v1
 kind: KubeSchedulerConfiguration
 leaderElection: {resourceName: berth}  # the default is kube-scheduler's lease

@@ -26,7 +26,8 @@ def test_the_simulation_prints_what_the_page_shows(monkeypatch, capsys):
 
 @pytest.mark.slow
 def test_the_configuration_has_the_profile_of_the_chart():
-    rendered = helm.render(CHART, "berth", "kube-system", f"--values={EXAMPLE / 'values.yaml'}")
+    values = f"--values={EXAMPLE / 'values.yaml'}", "--set=daemonSetRoom=false"
+    rendered = helm.render(CHART, "berth", "kube-system", *values)
     [data] = [each["data"] for each in yaml.safe_load_all(rendered) if each and "config.yaml" in each.get("data", ())]
     [profile] = yaml.safe_load((EXAMPLE / "scheduler.yaml").read_text("utf-8"))["profiles"]
     assert yaml.safe_load(data["config.yaml"])["groupsForOwners"]

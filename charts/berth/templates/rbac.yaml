@@ -127,11 +127,10 @@ rules:
     verbs: [list, watch]
   {{- end }}
   {{- if has "DaemonSetRoom" $plugins }}
-  # Only with DaemonSetRoom: the pods that each node should get.
+  # DaemonSetRoom: the pods that each node should get, and their priority.
   - apiGroups: [apps]
     resources: [daemonsets]
     verbs: [list, watch]
-  # Only with DaemonSetRoom: the priority of those pods.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
     verbs: [list, watch]

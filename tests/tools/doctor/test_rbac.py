@@ -29,11 +29,15 @@ def granted(manifests: str) -> set[tuple[str, ...]]:
 @pytest.mark.slow
 @pytest.mark.parametrize(("mode", "flags"), [("second-scheduler", []), ("replacement", ["--placeholder-namespace="])])
 def test_the_default_configuration_needs_the_rights_of_the_chart(
-    mode: str, flags: list[str], capsys: pytest.CaptureFixture[str]
+    mode: str, flags: list[str], capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
-    # For the lookup, the chart binds an existing role.
-    assert doctor(["--rbac", "--authentication-skip-lookup", "--leader-elect-resource-name=berth", *flags]) == 0
     manifests = (DEPLOY / mode / "berth.yaml").read_text("utf-8").replace("[kube-scheduler", "[berth")
+    (data,) = (each["data"] for each in yaml.safe_load_all(manifests) if each and each["kind"] == "ConfigMap")
+    config = tmp_path / "config.yaml"
+    config.write_text(data["config.yaml"], "utf-8")
+    # For the lookup, the chart binds an existing role.
+    common = ["--rbac", f"--config={config}", "--authentication-skip-lookup", "--leader-elect-resource-name=berth"]
+    assert doctor([*common, *flags]) == 0
     assert granted(capsys.readouterr().out) == granted(manifests)
 
 
