@@ -359,6 +359,9 @@ class NodeFinder:
         results = run_filters(self._filters, state, pod, NodeView(rows))
         if self.nominated and (nominated := self.nominated.against(pod, rows)).by_row:
             with_nominated = run_filters(self._filters, state, pod, nominated.view())
+            if with_nominated[0] != FEASIBLE and (victims := self.nominated.victims_of_others(pod, nominated)):
+                afterwards = run_filters(self._filters, state, pod, nominated.view_without(victims))
+                with_nominated = afterwards if afterwards[0] == FEASIBLE else with_nominated
             overrule(results, np.searchsorted(rows, nominated.rows()), with_nominated)
         return _Filtered(rows, lambda: results, rows[results == FEASIBLE], len(rows))
 
@@ -377,7 +380,7 @@ class NodeFinder:
         if within is None:
             sampler, percentage = self._sampling(extenders) if extenders else (self.sampler, self._percentage)
             return self._filter_all(state, pod, sampler, percentage)
-        if len(within) == len(self._table):
+        if len(within) == len(self._table) != 1:  # a single node may be a member's nominated one
             return self._filter_all(state, pod, self.sampler, 0)
         may_use_cache = len(within) != 1 and uses_caches and self._is_cacheable(state)
         if not may_use_cache or self.signature(pod) is None:

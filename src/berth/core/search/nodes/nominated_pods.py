@@ -3,11 +3,16 @@
 Such a nomination *counts against* the pod. The preemption policy decides which ones do: by default, those of equal or
 higher priority.
 
+A preemptor whose victims are gone does not wait for the victims of other preemptors on its node. For example, pod a has
+evicted a pod of 1 CPU, and the later pod b evicts a second one there. When the first victim is gone, each nomination
+would keep the other pod off the free CPU. With a stream of preemptors none would start, and a pod that finds no
+terminating victim would preempt again. So a may start if it fits beside b once b's victims are gone too.
+
 During a wave of preemptions hundreds of nodes have nominations, and each attempt needs all of them. So pods that the
 policy treats alike share one cached list, and only nodes whose nominations have changed are read again.
 """
 
-from collections.abc import Container, Hashable, Iterable
+from collections.abc import Container, Hashable, Iterable, Sequence
 from itertools import compress
 from typing import Final, NamedTuple, Protocol
 
@@ -81,6 +86,16 @@ class NominatedPods(msgspec.Struct, frozen=True, eq=False):
         what_if = WhatIf(self.rows(), self.movable(nodes))
         what_if.move(np.arange(len(what_if.pods)), 1)
         return what_if.at(nodes)
+
+    def view_without(self, victims: Sequence[PodInfo]) -> NodeView:
+        """Return a view of the only node in `rows`, with its nominated pods added and the *victims* removed."""
+        node = np.zeros(1, dtype=np.intp)
+        removed = np.arange(len(victims))
+        pods = MovablePods(node.repeat(len(victims)), removed, victims, victims.__getitem__) + self.movable(node)
+        what_if = WhatIf(self.rows(), pods)
+        what_if.move(removed, -1)
+        what_if.move(np.arange(len(victims), len(pods)), 1)
+        return what_if.at(node)
 
 
 class _Counted:
@@ -184,6 +199,24 @@ class NominatedPodsCache:
             if others := [pair for pair in zip(*by_row.pop(own_row), strict=True) if pair[0].uid != pod.uid]:
                 by_row[own_row] = _OnNode(*zip(*others, strict=True))
         return NominatedPods(by_row, found.classes)
+
+    def victims_of_others(self, pod: PodInfo, nominated: NominatedPods) -> list[PodInfo]:
+        """Return the victims on a pod's nominated node that only other preemptors wait for.
+
+        *nominated* are the nominations that *pod* must respect on that node. The result is empty while a victim of
+        *pod* is left there. It omits the victims of preemptors that take precedence over *pod*.
+        """
+        table = self._cluster.table
+        preemptions = self._cluster.preemptions
+        row = table.row_of(pod.pod.status.nominated_node_name)
+        if row is None or nominated.by_row.keys() != {row}:
+            return []
+        on_node = table.pods(row)
+        if preemptions.victims_among(pod.uid, on_node):
+            return []
+        peers = (other for other in nominated.by_row[row].pods if self._rule.nomination_counts(pod.pod, other.pod))
+        uids = dict.fromkeys(uid for other in peers for uid in preemptions.victims_among(other.uid, on_node))
+        return [on_node[uid] for uid in uids]
 
     def amounts_against(
         self, pod: PodInfo, rows: Rows, resources: Iterable[str], without: Container[PodUid] = ()
