@@ -133,7 +133,6 @@ def test_rollouts_keep_their_room_beside_a_broken_daemon_set(envtest_assets, tmp
         scene.until("the first version runs", lambda: daemon_pods(scene, 1) == (4, 0))
         jobs = submit_jobs(scene, 16, "500m")
         scene.create(broken)
-        scene.create(a_pod("starts-the-wait", cpu="3"))
         event, *_ = scene.until("the broken DaemonSet is reported", lambda: scene.events("PodsOverdue"))
         assert (event["regarding"]["name"], event["note"][:12]) == ("broken", "4 nodes have")
         metrics = ApiClient(f"https://127.0.0.1:{port}", token=plane.token_of("admin")).request("GET", "/metrics")

@@ -6,9 +6,12 @@ from testkit.builders.daemon_sets import a_daemon_pod, a_daemon_set, scheduled_a
 from berth.api.json_objects import merge_patch, rfc3339_at
 from berth.contrib.daemon_set_room.plugin import REASON, DaemonSetRoom
 from berth.core.config.field_errors import ConfigError
+from berth.simulated.worlds.simulated_scheduler import notes_on_plugins
+from berth.simulated.worlds.snapshot import DEFAULT_NOW_S
 from berth.testing import Taint, a_node, a_pod, a_pod_group, a_world, an_object, check_plugin
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.formatting import Viewer
+from berth.tools.simulate.sizing.spare_resources import _has_only_fixed_rules
 
 KEEP_S = 120
 DAY_S = 86400
@@ -362,3 +365,9 @@ def test_an_unreasonable_time_is_rejected(keep_for):
 @pytest.mark.slow
 def test_the_rules_for_plugins_hold():
     check_plugin(DaemonSetRoom, a_daemon_set(), a_daemon_set(cpu="2", generation=2), HIGH, node(), WHOLE)
+
+
+def test_the_plugin_costs_a_simulation_no_note_and_no_shortcut():
+    world = world_of(a_daemon_set(), node(), a_daemon_pod("n1"), a_pod(cpu="1"))
+    assert list(notes_on_plugins(world._scheduler, DEFAULT_NOW_S)) == []
+    assert all(map(_has_only_fixed_rules, world._scheduler.profiles.values()))

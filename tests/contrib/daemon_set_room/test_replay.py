@@ -15,6 +15,7 @@ from berth.core.extending.plugin_class import describe
 from berth.core.extending.watches import kind_of
 from berth.core.messages.extender_calls import FilterReply
 from berth.core.registry import IN_TREE
+from berth.core.search.nodes.find_nodes import NodeFinder
 from berth.testing import a_node, a_pod, a_pod_group, a_world
 from berth.v1 import Object, Plugin, Watch
 
@@ -89,13 +90,26 @@ def test_a_configuration_without_the_plugin_gets_no_rejections(replayed, tmp_pat
     assert (code, difference[:-3]) == (3, "web waited; it would go to ")
 
 
-def test_a_decision_with_an_extender_is_equal(replayed):
+def cluster_with_an_extender():
     managed = [{"name": GPU, "ignoredByScheduler": True}]
     extender = {"urlPrefix": "http://gpu", "filterVerb": "filter", "managedResources": managed}
     config = decoded(a_document(**CONFIG, extenders=[extender]))
     world = ClusterWithExtenders(config, nodes=3, registry={**IN_TREE, "DaemonSetRoom": describe(DaemonSetRoom)})
     world.now_s = 2e9  # `not_before` wants a real date
     world.tick()
+    return world
+
+
+def test_a_search_resumes_after_an_extender_while_no_node_keeps_room(monkeypatch):
+    world = cluster_with_an_extender()
+    assert world.add(a_gpu_pod()).asked() == ["filter p n1 n2 n3"]
+    monkeypatch.delattr(NodeFinder, "schedule")
+    world.reply(FilterReply(["n2"]))
+    assert world.scheduler.dry_runs().cluster.table.pod_count[:3].tolist() == [0, 1, 0]
+
+
+def test_a_decision_with_an_extender_is_equal(replayed):
+    world = cluster_with_an_extender()
     tape = Tape(world.scheduler)
     world.put(kind_of(DaemonSetRoom.daemon_sets), Object(a_daemon_set()))
     world.add(a_daemon_pod("n1", cpu="0"), a_daemon_pod("n2", cpu="0"))

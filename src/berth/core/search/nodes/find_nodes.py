@@ -150,7 +150,8 @@ class NodeFinder:
         own = profile.percentage_of_nodes_to_score
         self._percentage = percentage_of_nodes_to_score if own is None else own
         self.sampler = Sampler()
-        self._has_users_plugins = any(traits.is_users for traits in profile.traits.values())
+        self._has_users_plugins = any(each.is_users and not each.only_delays for each in profile.traits.values())
+        self._delaying = frozenset(name for name, each in profile.traits.items() if each.only_delays)
         self._paused: Paused | None = None  # only the last one, because any other cycle outdates it
         self.nominated = NominatedPodsCache(cluster)
         self._all_nominated = NominatedPodsCache(cluster, EveryNomination())
@@ -232,7 +233,8 @@ class NodeFinder:
         if pod.is_spread_relaxed:  # a resumed search would be taken for the pod's first one
             return choose(_filter_by_extenders(extenders, filtered, SECOND_SEARCH))
         # Reservations, device searches and user plugins can change without an event, so such a search cannot resume.
-        if self.nominated or self._has_users_plugins or within is not None or self.signature(pod) is None:
+        has_users_plugins = self._has_users_plugins or not self._delaying <= state.skip_filter
+        if self.nominated or has_users_plugins or within is not None or self.signature(pod) is None:
             return choose(_filter_by_extenders(extenders, filtered))
         return self._choose_resumably(extenders, state, filtered, choose)
 

@@ -183,5 +183,5 @@ def _are_failures_independent(world: SimulatedCluster, movable: Sequence[PodInfo
 
 
 def _has_only_fixed_rules(profile: Profile) -> bool:
-    has_user_plugins = any(each.is_users for each in profile.traits.values())
+    has_user_plugins = any(each.is_users and not each.only_delays for each in profile.traits.values())
     return not (has_user_plugins or profile.quota_plugin or profile.percentage_of_nodes_to_score)
