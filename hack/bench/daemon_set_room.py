@@ -1,72 +1,95 @@
-"""Measures the CPU time that DaemonSetRoom adds to a pod: ``python -m hack.bench.daemon_set_room [NODES [PODS]]``.
+"""The CPU instructions that DaemonSetRoom adds to a plain pod, if no DaemonSet's pod is missing. Needs valgrind.
 
-Two profiles of one scheduler place pods in turns, so that both suffer equally from other load on the machine. Each node
-has PODS pods, five of them from DaemonSets. The times include the simulated API server of `berth.testing`.
+    python -m hack.bench.daemon_set_room --nodes 5000 --daemon-sets 80 --at-once 150
+
+The method is that of `hack.bench.instructions`. Each node runs the pods of eight DaemonSets. More DaemonSets than that
+belong to different pools of nodes, because Kubernetes supports only 150,000 pods.
 """
 
-import gc
-import statistics
-import sys
-import time
-from itertools import count
+import argparse
+import asyncio
+import dataclasses
+import json
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
-from testkit.builders.daemon_sets import a_daemon_pod, a_daemon_set
+from e2e.image import ROOT
+from hack.bench import workload as workloads
+from hack.bench.instant_api import Json
+from hack.bench.instructions import CountedScene, instructions_per_pod
+from hack.bench.workload import Workload
+from testkit.builders.daemon_sets import NAMESPACE, a_daemon_set
 
-from berth.testing import World, a_node, a_pod, a_world
-
-DAEMON_SETS: Final = tuple(f"agent-{number}" for number in range(5))
-ROUNDS: Final = 9  # odd, for the median
-PODS_PER_ROUND: Final = 40
-ZONE: Final = "topology.kubernetes.io/zone"
-PROFILES: Final = [
-    {"schedulerName": "without"},
-    {"schedulerName": "with", "plugins": {"multiPoint": {"enabled": [{"name": "DaemonSetRoom"}]}}},
-]
-_numbers: Final = count()
-
-
-def build_world(node_count: int, pods_per_node: int) -> World:
-    names = [f"n{number}" for number in range(node_count)]
-    nodes = [a_node(name, labels={ZONE: "abc"[number % 3]}) for number, name in enumerate(names)]
-    daemons = [a_daemon_pod(node, name, cpu="100m") for node in names for name in DAEMON_SETS]
-    numbers = range(pods_per_node - len(DAEMON_SETS))
-    others = [a_pod(f"{node}-{number}", on=node, cpu="100m") for node in names for number in numbers]
-    daemon_sets = [a_daemon_set(name, cpu="100m") for name in DAEMON_SETS]
-    return a_world(*daemon_sets, *nodes, *daemons, *others, config={"profiles": PROFILES})
+PER_NODE: Final = 8
+WARMING_PODS: Final = 100  # they fill the caches
+COUNTED_PODS: Final = 150
+POOL: Final = "example.com/pool"
+WITH_PLUGIN: Final[Json] = {
+    "plugins": {"multiPoint": {"enabled": [{"name": "DaemonSetRoom"}]}},
+    # The plugin's report runs twice in this time. Its cost belongs to no pod, and callgrind would stretch it over few.
+    "pluginConfig": [{"name": "DaemonSetRoom", "args": {"keepFor": "1h"}}],
+}
 
 
-def cpu_ms_per_pod(world: World, profile: str, pod_count: int, *, spreads: bool) -> float:
-    selector = {"matchLabels": {"app": profile}}
-    rule = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": selector}
-    spec = {"scheduler_name": profile, "topology_spread_constraints": [rule] if spreads else []}
-    pods = [a_pod(f"new-{next(_numbers)}", cpu="1", labels={"app": profile}, spec=spec) for _ in range(pod_count)]
-    start_s = time.process_time()
-    world.update(*pods)
-    spent_s = time.process_time() - start_s
-    if world.faults or not all(world.outcome(pod).node for pod in pods):
-        raise RuntimeError(f"not all pods were placed: {world.faults}")
-    return 1000 * spent_s / pod_count
+class WithDaemonPods(Workload):
+    """A workload whose initial pods are those of the DaemonSets among its objects."""
+
+    def node_bodies(self) -> list[str]:
+        nodes = list(map(json.loads, super().node_bodies()))
+        pool_count = len(self._daemon_sets()) // PER_NODE
+        for number, node in enumerate(nodes):
+            node["metadata"]["labels"][POOL] = str(number % pool_count)
+        return list(map(json.dumps, nodes))
+
+    def initial_pod_bodies(self) -> list[str]:
+        nodes = [json.loads(body)["metadata"] for body in self.node_bodies()]
+        return [
+            json.dumps(_pod_of(daemon_set, node["name"]))
+            for daemon_set in self._daemon_sets()
+            for node in nodes
+            if node["labels"][POOL] == daemon_set["spec"]["template"]["spec"]["nodeSelector"][POOL]
+        ]
+
+    def _daemon_sets(self) -> list[Json]:
+        return [each for each in self.objects if each["kind"] == "DaemonSet"]
 
 
-def compare(world: World, title: str, *, spreads: bool) -> None:
-    rounds = [
-        [cpu_ms_per_pod(world, profile, PODS_PER_ROUND, spreads=spreads) for profile in ("without", "with")]
-        for _ in range(ROUNDS)
+def _pod_of(daemon_set: Json, node: str) -> Json:
+    name = daemon_set["metadata"]["name"]
+    template = daemon_set["spec"]["template"]
+    owner = {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": name, "uid": name, "controller": True}
+    metadata = {**template["metadata"], "name": f"{name}-{node}", "namespace": NAMESPACE, "ownerReferences": [owner]}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {**template["spec"], "nodeName": node}}
+
+
+def a_workload(node_count: int, daemon_set_count: int) -> Workload:
+    basic = workloads.load("basic", nodes=node_count, pods=WARMING_PODS + COUNTED_PODS)
+    daemon_sets = [
+        a_daemon_set(f"agent-{number}", cpu="10m", nodeSelector={POOL: str(number // PER_NODE)})
+        for number in range(daemon_set_count)
     ]
-    without_ms, with_ms = map(statistics.median, zip(*rounds, strict=True))
-    print(f"{title}: {without_ms:.2f} ms without, {with_ms:.2f} ms with the plugin, {with_ms / without_ms - 1:+.0%}")
+    fields = {field.name: getattr(basic, field.name) for field in dataclasses.fields(basic)}
+    return dataclasses.replace(WithDaemonPods(**fields), objects=(*basic.objects, *daemon_sets))
 
 
-def main(node_count: int = 5000, pods_per_node: int = 30) -> None:
-    world = build_world(node_count, pods_per_node)
-    gc.freeze()
-    print(f"first pod with the plugin: {cpu_ms_per_pod(world, 'with', 1, spreads=False):.0f} ms")
-    compare(world, "plain pods", spreads=False)
-    compare(world, "pods with a zone spread", spreads=True)
-    world.delete(a_daemon_pod("n0", DAEMON_SETS[0]))
-    compare(world, "the same while a node keeps room", spreads=True)
+def _count(scene: CountedScene) -> int:
+    with TemporaryDirectory() as name:
+        return asyncio.run(instructions_per_pod(scene, ROOT, Path(name)))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--nodes", type=int, default=20)
+    parser.add_argument("--daemon-sets", type=int, default=PER_NODE, choices=(PER_NODE, 10 * PER_NODE))
+    parser.add_argument("--at-once", type=int, default=1, choices=(1, COUNTED_PODS), help="pods that arrive together")
+    options = parser.parse_args()
+    scene = CountedScene(a_workload(options.nodes, options.daemon_sets), COUNTED_PODS, options.at_once)
+    without = _count(scene)
+    with_plugin = _count(scene._replace(profiles=[WITH_PLUGIN]))
+    change = with_plugin / without - 1
+    print(f"instructions per pod: {without:,} without the plugin, {with_plugin:,} with it, {change:+.1%}")
 
 
 if __name__ == "__main__":
-    main(*map(int, sys.argv[1:]))
+    main()

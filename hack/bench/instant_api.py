@@ -17,7 +17,8 @@ Json = dict[str, Any]
 VERSION = {"major": "1", "minor": "37", "gitVersion": "v1.37.0"}
 SERVED = {
     "v1": "pods nodes namespaces services replicationcontrollers persistentvolumes persistentvolumeclaims",
-    "apps/v1": "replicasets statefulsets",
+    "apps/v1": "replicasets statefulsets daemonsets",
+    "scheduling.k8s.io/v1": "priorityclasses",
     "policy/v1": "poddisruptionbudgets",
     "storage.k8s.io/v1": "storageclasses csinodes csidrivers csistoragecapacities volumeattachments",
     "resource.k8s.io/v1": "resourceclaims resourceslices deviceclasses devicetaintrules",
@@ -26,6 +27,7 @@ OTHER_LISTS = {
     "Namespace": "/api/v1/namespaces",
     "Service": "/api/v1/services",
     "ReplicaSet": "/apis/apps/v1/replicasets",
+    "DaemonSet": "/apis/apps/v1/daemonsets",
 }
 CREATED = "2026-01-01T00:00:00Z"
 POD_DEFAULTS = {

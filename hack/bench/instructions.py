@@ -23,7 +23,7 @@ from e2e.image import ROOT
 from e2e.released import LAST, extract, find
 from hack.bench import workload as workloads
 from hack.bench.drain import MeasurementError, running
-from hack.bench.instant_api import InstantApi
+from hack.bench.instant_api import InstantApi, Json
 from hack.bench.instant_server import serving
 from hack.bench.realistic import realistic
 from hack.bench.workload import Workload
@@ -40,6 +40,7 @@ class CountedScene(NamedTuple):
     workload: Workload
     counted: int
     pods_at_once: int
+    profiles: Sequence[Json] = ()
 
 
 def scenes() -> dict[str, CountedScene]:
@@ -60,7 +61,7 @@ async def instructions_per_pod(scene: CountedScene, tree: Path, folder: Path) ->
     output = folder / "callgrind.out"
     environment = ("env", f"PYTHONPATH={tree / 'src'}", "PYTHONHASHSEED=0", "OPENBLAS_NUM_THREADS=1")
     callgrind = ("valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={output}")
-    async with serving(api, folder, PAUSE_S) as (target, flags):
+    async with serving(api, folder, PAUSE_S, scene.profiles) as (target, flags):
         command = (*environment, *callgrind, sys.executable, "-c", BERTH, *flags)
         async with running(command, target, folder / "berth.log") as process:
             counting = asyncio.ensure_future(_count(api, scene, process.pid))
