@@ -39,13 +39,13 @@ from berth.core.scheduling.coroutine_runner import Task, TimedWait
 from berth.core.scheduling.failures import handle_failure
 from berth.core.scheduling.multi_scheduler.binding_wait import nomination_elsewhere
 from berth.core.scheduling.multi_scheduler.other_schedulers import OtherSchedulers
-from berth.core.scheduling.multi_scheduler.single_node_check import run_on_node
 from berth.core.scheduling.resizes import sync_resize
 from berth.core.scheduling.spread_waits import spread_relaxed_event
 from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 from berth.core.scheduling.wakeups import wake_for_released, wake_pods
 from berth.core.search.failure import Failure, failure_of_one_node
 from berth.core.search.nodes.extender_queries import ExtenderQueries
+from berth.core.search.nodes.single_node_check import run_on_node
 from berth.core.search.trial_placement import unreserve
 
 _LOG = logging.getLogger(__name__)

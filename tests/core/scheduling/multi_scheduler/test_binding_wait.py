@@ -108,6 +108,21 @@ def test_a_foreign_pod_that_waits_for_a_device_is_a_competitor_only_where_one_is
     assert with_claims("gpu").add(a_pod("own", cpu="1")).run().writes == []
 
 
+@pytest.mark.parametrize(("device_class", "is_rival"), [("missing", False), (None, True)])
+def test_that_holds_also_if_our_pod_needs_a_device(device_class, is_rival):
+    world = with_claims("gpu")
+    if device_class:
+        wanted = a_device_claim("theirs")
+        (request,) = wanted.spec.devices.requests
+        request = replace(request, exactly=replace(request.exactly, device_class_name=device_class))
+        devices = replace(wanted.spec.devices, requests=(request,))
+        world.put(kinds.RESOURCE_CLAIM, replace(wanted, spec=replace(wanted.spec, devices=devices)))
+    claims = (PodResourceClaim(name="device", resource_claim_name="ours"),)
+    world.holds = lambda request: isinstance(request, PatchObject)
+    world.add(a_pod("own", cpu="1", spec={"resource_claims": claims})).run()
+    assert (PatchObject not in world.writes) == is_rival
+
+
 def test_a_foreign_pod_that_a_taint_keeps_off_is_no_competitor():
     world = SharedNodes(1).change_node("n1", taints=(Taint(key="ours", effect="NoSchedule"),))
     world.add(theirs("rival"), a_pod("own", cpu="1", tolerations=[Toleration(key="ours", operator="Exists")]))
@@ -120,30 +135,11 @@ def test_a_foreign_pod_that_has_left_the_resources_of_a_node_unused_is_no_compet
     assert world.end("old").add(a_pod("second", cpu="2")).run().node_of("second") == "", "this room is new"
 
 
-def waits_in_turn(world, count):
-    """Let pods follow each other in the one slot of the cluster. Returns whether each had to wait."""
-    found = []
-    for _ in range(count):
-        name = f"own-{world.versions}"
-        found.append(not world.add(a_pod(name, cpu="1")).run().node_of(name))
-        world.run(1).end(name)
-    return found
-
-
-def test_a_foreign_pod_that_keeps_leaving_freed_resources_unused_stops_counting_for_a_minute():
+def test_a_foreign_pod_that_never_takes_the_freed_slot_delays_each_pod_by_less_than_a_second():
     world = SharedNodes(1).add(theirs("rival"))
-    waits = waits_in_turn(world, 55)
-    assert waits[0]
-    assert not any(waits[4:])
-    assert any(waits_in_turn(world, 10))
-
-
-def test_such_a_pod_counts_again_when_the_resource_of_its_extender_is_freed():
-    world = SharedNodes(1).add(
-        theirs("user", "0", on="n1", requests=OF_EXTENDER), theirs("rival", requests=OF_EXTENDER)
-    )
-    assert not waits_in_turn(world, 6)[-1]
-    assert waits_in_turn(world.end("user"), 1) == [True]
+    for name in (f"own-{number}" for number in range(8)):
+        assert world.add(a_pod(name, cpu="1")).run(0.95).node_of(name) == "n1"
+        world.end(name)
 
 
 def test_foreign_pods_that_fit_beside_ours_one_by_one_but_not_together_are_waited_for():
@@ -155,6 +151,13 @@ def test_foreign_pods_that_fit_beside_ours_one_by_one_but_not_together_are_waite
 def test_a_host_port_is_not_given_twice():
     world = SharedNodes(8).add(theirs("rival", ports=PORT), a_pod("own", cpu="1", ports=PORT)).run()
     assert world.they_bind("rival", "n1").run(5).node_of("own") == ""
+
+
+def test_our_pod_repels_one_of_many_foreign_pods_that_differ_only_in_their_labels():
+    world = SharedNodes()
+    world.set_node(a_node("n1", cpu="64", labels={"zone": "a"}))
+    world.add(*(theirs(name, labels={"app": name}) for name in ("first", "rival", "last")))
+    assert world.add(a_pod("own", cpu="1", spec=repelling("rival"))).run().node_of("own") == ""
 
 
 def test_a_burst_of_new_foreign_pods_delays_nothing_on_mostly_empty_nodes():

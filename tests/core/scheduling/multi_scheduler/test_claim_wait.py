@@ -1,6 +1,8 @@
 """As a second scheduler, Berth avoids the devices that kube-scheduler would take, or lets it choose first."""
 
+import itertools
 import random
+from functools import partial
 
 import pytest
 from testkit.drivers.shared_devices import STEP_S, KubeScheduler, SharedDevices
@@ -223,3 +225,11 @@ def test_these_plays_notice_a_binding_that_does_not_wait(monkeypatch):
 
     monkeypatch.setattr(ClaimWait, "after_write", at_once)
     assert any(played(seed).used_twice() for seed in range(24))
+
+
+def test_pods_that_cannot_use_the_node_do_not_use_up_the_time_of_the_search():
+    world = SharedDevices()
+    for number in range(30):
+        world.theirs(f"elsewhere-{number}", spec={"nodeSelector": {"pool": f"other-{number}"}})
+    world.parts.observer.stopwatch = partial(next, itertools.count(0, 0.001))
+    assert list(world.ours().after(2).bound()) == ["own"]

@@ -249,7 +249,7 @@ def test_the_pod_says_what_it_waits_for_and_starts_soon_after_the_competitor_is_
     line.run(180)
     (condition,) = world.listed("pods")["own"]["status"]["conditions"]
     assert condition["reason"] == "WaitingForOtherScheduler"
-    assert "could get the same devices on node n" in condition["message"]
+    assert "(default-scheduler), whose pending pods could get the same devices on node n" in condition["message"]
     assert [each.note for each in world.recorded if each.reason == "FailedScheduling"] == [condition["message"]]
     world.end("rival")
     assert starts(line, 6)
@@ -361,7 +361,7 @@ def test_a_node_is_not_overbooked_behind_a_backlog(ours_after_s):
     line = contested_cpus(2 * MINUTE)
     line.writes.append([partial(line.bind, "rival", "n")])
     own_pod(line.run(ours_after_s, line.plain)).run(40, line.plain)
-    assert "could get the same resources on node n" in line.world.notes["own"]
+    assert "(default-scheduler), whose pending pods could get the same resources on node n" in line.world.notes["own"]
     assert not starts(line, 100, line.plain)
 
 
@@ -384,3 +384,28 @@ def test_a_wait_for_cpus_ends_with_the_backlog():
 
 def test_a_backlog_delays_no_pod_whose_node_is_not_contested():
     assert starts(own_pod(behind(MINUTE, nodeSelector={"pool": "other"}).run(10)), WRITE_S)
+
+
+@pytest.mark.slow
+def test_a_backlog_of_five_minutes_overbooks_no_node():
+    line = contested_cpus(5 * MINUTE)
+    line.writes.append([partial(line.bind, "rival", "n")])
+    assert not starts(own_pod(line.run(4)), 320, line.plain)
+
+
+@pytest.mark.slow
+def test_a_wait_for_cpus_ends_after_ten_minutes():
+    line = own_pod(contested_cpus(12 * MINUTE).run(4))
+    assert (starts(line, 596), starts(line, 6)) == (False, True)
+
+
+def test_a_wait_for_cpus_ends_once_the_other_scheduler_has_written_more_than_its_pods_need():
+    """The bindings of a few old pods fail for ever, so each is rejected again and again."""
+    line = own_pod(contested_cpus(0).plain(5).run(WRITE_S))
+    line.writes.clear()
+
+    def fail():
+        rewrite(line, "plain-1", "", "SchedulerError")
+        rewrite(line, "plain-1", "")
+
+    assert starts(line, 36, fail)

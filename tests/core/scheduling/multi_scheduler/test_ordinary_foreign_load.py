@@ -82,12 +82,13 @@ LONG_BACKLOG = partial(delayed, every_s=1, delay_s=25)
 RARE_GANGS = partial(delayed, every_s=10, delay_s=6, priority=9)
 
 
-def freed_cpus(*loads, warm_up_s=WARM_UP_S):
+def freed_cpus(*loads, warm_up_s=WARM_UP_S, is_tried=True):
     """A node becomes free. Berth's pod outranks the rival, which stays pending because of the placeholder."""
     world = Busy(*loads)
     world.put(a_pod("running", cpu="64", schedulerName="berth", nodeName="n"))
     world.put(a_pod("rival", cpu="64", schedulerName=THEIRS))
-    world.reject("rival")
+    if is_tried:
+        world.reject("rival")
     world.put(a_pod("own", cpu="64", schedulerName="berth", priority=10, preemptionPolicy="Never"))
     world.go(warm_up_s).delete(world.pod("running"))
     return world
@@ -135,7 +136,7 @@ def test_single_late_writes_make_no_competitor_of_a_pod_whose_scheduler_does_not
 
 
 @pytest.mark.parametrize(
-    "contest", [new_device, partial(freed_cpus, LONG_BACKLOG, warm_up_s=40)], ids=["a device", "CPUs"]
+    "contest", [new_device, partial(freed_cpus, LONG_BACKLOG, warm_up_s=40, is_tried=False)], ids=["a device", "CPUs"]
 )
 def test_a_pod_keeps_its_nomination_when_it_says_what_it_waits_for(contest):
     status = contest().go(15).pod("own")["status"]

@@ -17,7 +17,7 @@ from berth.api.quantity import QuantityError
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.table.changelog import Mark
 from berth.core.scheduling.core_state import CoreState
-from berth.core.scheduling.multi_scheduler.single_node_check import amounts_of, free_on, lacks
+from berth.core.search.nodes.single_node_check import amounts_of, free_on, lacks
 
 
 class DisplacedNominations:

@@ -8,8 +8,8 @@ node, and then:
 2. Nominates the pod and a placeholder, and waits for the other scheduler's in-flight bindings.
 3. Runs the filters again, but not the extenders, and binds.
 
-This takes less than a second, unless the other scheduler or the API server is slow; see `ForeignSchedulerLag`.
-If that scheduler has a backlog, step 2 lasts until it has written the decisions that it made before the nomination.
+This takes less than a second, unless the other scheduler or the API server is slow. If that scheduler has a backlog,
+step 2 lasts until it has written the decisions that it made before the nomination; see `ForeignSchedulerLag`.
 
 By step 2 the resources are committed, so a single pod's placeholder gets the highest priority seen on foreign pods. If
 the binding then has to wait, for example for a volume, the placeholder gets the pod's own priority, and the steps are
@@ -18,36 +18,50 @@ repeated afterwards.
 
 import math
 import zlib
+from collections import Counter
+from functools import cache, partial
 from typing import Final
 
 import msgspec
 
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.reservations.preemptions import SYSTEM_CRITICAL
 from berth.core.cluster.reservations.victim_policy import Preemptor
+from berth.core.cluster.stores.kinds import POD
 from berth.core.framework.preemption.eligibility import terminating_victims
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status, error, unschedulable
 from berth.core.framework.traits import Checks
-from berth.core.messages.instructions import NO_ANSWER, PatchPodStatus, Write
+from berth.core.messages.core_events import WriteResult
+from berth.core.messages.instructions import NO_ANSWER, PatchObject, PatchPodStatus, Write
 from berth.core.plugins.dynamic_resources.claims import collision_text
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import TimedWait
-from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
+from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors
 from berth.core.scheduling.multi_scheduler.foreign_pods import (
     ForeignPods,
     Template,
     exclude_each_other,
     has_valid_requests,
 )
-from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag, pause_after
+from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import (
+    LONGEST_PAUSE_S,
+    LONGEST_WAIT_S,
+    ForeignSchedulerLag,
+    pause_after,
+)
+from berth.core.scheduling.multi_scheduler.node_contest import NodeContest
 from berth.core.scheduling.multi_scheduler.placeholders import PlaceholderReason, Placeholders
-from berth.core.scheduling.multi_scheduler.single_node_check import run_on_node
-from berth.core.scheduling.multi_scheduler.wait_report import REPORT_AFTER_S, report_wait
+from berth.core.scheduling.waiting.held_pods import wait_until_fresh
+from berth.core.scheduling.waiting.wait_report import WaitReports
+from berth.core.search.nodes.single_node_check import run_on_node
 
 _YIELD_S: Final = 0.3  # an idle kube-scheduler binds within some tens of milliseconds
 # Added to the time for yielding. It breaks the tie between two Berth instances: the first to nominate its pod wins.
 _JITTER_MS: Final = 200
+_LIMIT_S: Final = 600.0  # kube-scheduler writes 30,000 bindings in this time
+_RESULTS_PER_POD: Final = 2  # a rejection and a binding; a scheduler that writes more is going round in circles
 
 _REJECTER: Final = "OtherScheduler"  # in place of a plugin's name, in the log and in metrics
 _FILLED: Final = unschedulable("node(s) were filled by another scheduler meanwhile").by(_REJECTER)
@@ -58,9 +72,9 @@ class _Waiter(msgspec.Struct, eq=False):
 
     Attributes:
         mirrored: the pod with the priority for its placeholder, a gated pod that shows its requests to that scheduler.
-        timeout_at_s: from this time on, only rivals in a backlog count.
+        results_before: `ForeignSchedulerLag.num_results` at the start of the wait.
+        num_pending: the foreign pods that were pending then.
         newcomers: other schedulers' pods that were bound or nominated to the pod's node since the last check.
-        fitting: cached filter results of other schedulers' pending pods on that node, for `ForeignPods.rivals`.
         nominated_s: when the pod stopped letting the other scheduler go first, and was nominated. Infinity until then.
     """
 
@@ -68,9 +82,10 @@ class _Waiter(msgspec.Struct, eq=False):
     mirrored: PodInfo
     profile: Profile
     wait: TimedWait
-    timeout_at_s: float
+    start_s: float
+    results_before: Counter[str]
+    num_pending: int
     newcomers: list[PodInfo] = []
-    fitting: dict[Template, bool] = {}
     nominated_s: float = math.inf
 
 
@@ -83,10 +98,12 @@ class BindingWait:
         foreign: ForeignPods,
         placeholders: Placeholders,
         lag: ForeignSchedulerLag,
-        backlogs: ForeignBacklogs,
+        devices: DeviceCompetitors,
+        reports: WaitReports,
     ) -> None:
         self._lag = lag
-        self._backlogs = backlogs
+        self._devices = devices
+        self._reports = reports
         self._core = core
         self._cluster = core.cluster
         self._tasks = core.tasks
@@ -115,18 +132,21 @@ class BindingWait:
     async def wait(self, pod: PodInfo, profile: Profile) -> Status:
         """Delay the binding of an assumed *pod* while another scheduler could give the same resources to its own pods.
 
-        Return Success if the pod may be bound, or else the reason why it must be requeued. After 30 s the wait ends,
-        unless a rival's binding may be in a backlog. The pod may then be bound if it still passes the filters.
+        Return Success if the pod may be bound, or else the reason why it must be requeued. If the wait reaches its
+        limit, the pod may be bound if it still passes the filters.
         """
         # The binding of a group may take long, and must not keep out a higher priority meanwhile.
         mirrored = pod if self._cluster.group_of(pod.pod) else self._foreign.with_highest_priority(pod)
-        waiter = _Waiter(pod, mirrored, profile, TimedWait(self._tasks, math.inf), self._tasks.now_s + LONGEST_WAIT_S)
+        wait = TimedWait(self._tasks, _LIMIT_S)
+        results = self._lag.num_results.copy()
+        waiter = _Waiter(pod, mirrored, profile, wait, self._tasks.now_s, results, self._foreign.num_pending)
         if not (rivals := self._rivals(waiter)):
             return SUCCESS
         name = pod.pod.spec.node_name
         self._waiters.setdefault(name, []).append(waiter)
         try:
-            return await self._wait_for_rivals(waiter, rivals)
+            with self._reports.waiting(pod):
+                return await self._wait_for_rivals(waiter, rivals)
         finally:
             self._waiters[name].remove(waiter)
             if not self._waiters[name]:
@@ -134,13 +154,11 @@ class BindingWait:
 
     async def _wait_for_rivals(self, waiter: _Waiter, rivals: list[Template]) -> Status:
         pod = waiter.pod
-        name = pod.pod.spec.node_name
         tasks = self._tasks
-        start_s = tasks.now_s
+        start_s = waiter.start_s
         jitter_s = zlib.crc32(f"{pod.uid}{start_s}".encode()) % _JITTER_MS / 1000
-        yields = any(each.arrivals_s and each.sample.priority >= pod.priority for each in rivals)
+        yields = any(each.pods and each.sample.priority >= pod.priority for each in rivals)
         nominate_at_s = start_s + _YIELD_S + jitter_s if yields else start_s
-        is_reported = False
         while rivals:
             if self._is_stopping:
                 return error("the scheduler is stopping")
@@ -149,18 +167,30 @@ class BindingWait:
                 poll_s = min(poll_s, nominate_at_s - tasks.now_s)
             elif waiter.nominated_s == math.inf:
                 self._nominate(waiter)
-            if not is_reported and tasks.now_s >= start_s + REPORT_AFTER_S:
-                is_reported = True
-                report_wait(self._core, pod, "resources")
-            if tasks.now_s < waiter.timeout_at_s:
-                poll_s = min(poll_s, waiter.timeout_at_s - tasks.now_s)
-            await waiter.wait.pause(poll_s)
+            self._reports.report_if_long(pod, start_s, "resources", (each.scheduler_name for each in rivals))
+            if not await waiter.wait.pause(poll_s):
+                break
             if waiter.newcomers and not (status := self._recheck(waiter)).ok:
                 return status
-            rivals = self._rivals(waiter)
-            if (row := self._cluster.table.row_of(name)) is not None and self._is_open(waiter):
-                self._foreign.left_unused(rivals, row)
+            rivals = self._rivals(waiter) or await self._rivals_after_pause(waiter, rivals)
         return self._recheck(waiter)
+
+    async def _rivals_after_pause(self, waiter: _Waiter, rivals: list[Template]) -> list[Template]:
+        """Return the rivals that remain, if the wait for *rivals* would end because their scheduler's writes paused.
+
+        A stalled API server or watch looks like such a pause. So Berth sends an empty patch, and then gives the other
+        scheduler's requests as long again to appear.
+        """
+        since_s = min(waiter.nominated_s, self._tasks.now_s)
+        if not any(self._behind_until_s(each, waiter, since_s) > waiter.start_s for each in rivals):
+            return []
+        sent_s = self._tasks.now_s
+        answer = await self._tasks.write(PatchObject(POD, waiter.pod.pod.metadata, {}, "status"))
+        if answer.result is WriteResult.FAILED:
+            return rivals
+        await wait_until_fresh(self._core, [waiter.pod])
+        await self._tasks.sleep_until(self._tasks.now_s + min(self._tasks.now_s - sent_s, LONGEST_PAUSE_S))
+        return self._rivals(waiter)
 
     def _nominate(self, waiter: _Waiter) -> None:
         pod = waiter.pod
@@ -187,36 +217,47 @@ class BindingWait:
         row = self._cluster.table.row_of(name)
         if row is None:
             return []
-        rivals = self._foreign.rivals(pod, row, waiter.profile, waiter.fitting, was_open=self._is_open(waiter))
+        was_open = self._is_open(waiter)
         since_s = max(waiter.nominated_s, self._placeholders.settled_s(waiter.mirrored, name))
-        return [
-            rival
-            for rival in rivals
-            if self._may_be_binding(rival, waiter, min(since_s, self._protected_since_s(rival, waiter, row)))
-        ]
+        protected_since_s = cache(partial(self._protected_since_s, waiter, row))
+        may_get_devices = self._devices.test_for_devices(row)
 
-    def _may_be_binding(self, rival: Template, waiter: _Waiter, decided_by_s: float) -> bool:
-        """Return True if the pod of *waiter* must wait for a binding of *rival* that was decided by the given time."""
+        def may_take_node(rival: Template) -> bool:
+            if was_open and self._foreign.has_left_unused(rival, row):
+                return False
+            decided_by_s = since_s
+            if not self._foreign.excludes(pod, rival):  # a placeholder has no anti-affinity, and may lack the ports
+                priority = rival.sample.priority
+                if not rival.pods and waiter.mirrored is not pod:  # a pod that is still to come may have any priority
+                    priority = max(priority, waiter.mirrored.priority)
+                decided_by_s = min(since_s, protected_since_s(rival.scheduler_name, priority))
+            is_behind = self._tasks.now_s < self._behind_until_s(rival, waiter, decided_by_s)
+            return (is_behind or not self._lag.has_lag_elapsed(decided_by_s)) and may_get_devices(rival.sample)
+
+        return NodeContest(self._cluster, self._foreign, pod, row).rivals(may_take_node)
+
+    def _behind_until_s(self, rival: Template, waiter: _Waiter, decided_by_s: float) -> float:
+        """Return until when the pod of *waiter* must wait for a backlog that may hide a binding of *rival*.
+
+        The limit follows the other scheduler's rate: after 30 s, the wait ends once that scheduler has written all
+        results that the pending pods could need.
+        """
         name = rival.scheduler_name
-        if self._tasks.now_s < waiter.timeout_at_s and not self._lag.has_caught_up(name, decided_by_s):
-            return True
-        return bool(rival.arrivals_s) and self._backlogs.may_hide_binding(name, min(decided_by_s, waiter.timeout_at_s))
+        num_written = self._lag.num_results[name] - waiter.results_before[name]
+        is_long = self._tasks.now_s >= waiter.start_s + LONGEST_WAIT_S
+        is_at_limit = is_long and num_written >= _RESULTS_PER_POD * waiter.num_pending
+        if is_at_limit or not rival.pods or waiter.pod.priority >= SYSTEM_CRITICAL:
+            return -math.inf
+        return self._lag.behind_until_s(name, decided_by_s, is_tried=rival.verdict is not None)
 
-    def _protected_since_s(self, rival: Template, waiter: _Waiter, row: int) -> float:
+    def _protected_since_s(self, waiter: _Waiter, row: int, scheduler_name: str, priority: int) -> float:
         """Return since when the resources of all Berth's assumed pods on a node are safe from another scheduler's pods.
 
-        *rival* stands for those pending pods. An assumed pod is safe once its placeholder, a gated pod with the same
-        requests, is nominated to the node. Return infinity if a pod is unprotected, or if *rival* conflicts with the
-        pod of *waiter* by anti-affinity or a host port.
+        An assumed pod is safe from pods of the given scheduler and priority once its placeholder, a gated pod with the
+        same requests, is nominated to the node. Return infinity if a pod is unprotected.
         """
-        pod = waiter.pod
-        priority = rival.sample.priority
-        if not rival.arrivals_s and waiter.mirrored is not pod:  # a pod that is still to come may have any priority
-            priority = max(priority, waiter.mirrored.priority)
-        protected = self._placeholders.protected_from(rival.scheduler_name, priority, pod.pod.spec.node_name)
-        if not protected or exclude_each_other(self._cluster, pod, rival.sample):
-            return math.inf
-        return max(protected.get(unseen.uid, math.inf) for unseen in self._foreign.unseen_on(row) or [pod])
+        protected = self._placeholders.protected_from(scheduler_name, priority, waiter.pod.pod.spec.node_name)
+        return max(protected.get(unseen.uid, math.inf) for unseen in self._foreign.unseen_on(row) or [waiter.pod])
 
     def _recheck(self, waiter: _Waiter) -> Status:
         newcomers = waiter.newcomers

@@ -23,7 +23,7 @@ from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors, Scope
 from berth.core.scheduling.multi_scheduler.foreign_pods import OPEN_S, on_resources_taken
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag, pause_after
-from berth.core.scheduling.multi_scheduler.wait_report import REPORT_AFTER_S, report_wait
+from berth.core.scheduling.waiting.wait_report import WaitReports
 
 _TAKEN: Final = "its devices were taken by another scheduler meanwhile"
 _NOT_SHOWN: Final = "the watch of ResourceClaims does not show the allocation of its devices"
@@ -32,8 +32,8 @@ _NOT_SHOWN: Final = "the watch of ResourceClaims does not show the allocation of
 class ClaimWait:
     """Delays one assumed pod before and after its DRA allocation is written, to avoid a double allocation.
 
-    Another scheduler cannot see the devices that Berth has chosen until the write, and may choose the same ones. The
-    pod's UID is in the shared set *waiting* during each delay. Implements `AllocationWait`.
+    Another scheduler cannot see the devices that Berth has chosen until the write, and may choose the same ones.
+    Implements `AllocationWait`.
     """
 
     def __init__(
@@ -42,7 +42,7 @@ class ClaimWait:
         competitors: DeviceCompetitors,
         ledger: DeviceLedger,
         lag: ForeignSchedulerLag,
-        waiting: set[PodUid],
+        reports: WaitReports,
         pod: PodInfo,
     ) -> None:
         self._core = core
@@ -51,10 +51,9 @@ class ClaimWait:
         self._competitors = competitors
         self._ledger = ledger
         self._lag = lag
-        self._waiting = waiting
+        self._reports = reports
         self._pod = pod
         self._start_s = core.tasks.now_s
-        self._is_reported = False
 
     async def before_write(self, claims: Sequence[ResourceClaim]) -> str:
         """Delay writing the allocations of *claims* while another scheduler could give the same devices to its pods.
@@ -111,17 +110,13 @@ class ClaimWait:
         """Poll until *is_over*, and return "". If the pod loses its devices first, return the reason."""
         tasks = self._tasks
         start_s = tasks.now_s
-        self._waiting.add(self._pod.uid)
-        try:
+        with self._reports.waiting(self._pod):
             while not (reason := self._loss(claims)):
                 if is_over():
                     return ""
-                if not self._is_reported and tasks.now_s >= start_s + REPORT_AFTER_S:
-                    self._is_reported = True
-                    report_wait(self._core, self._pod, "devices")
+                names = self._competitors.scheduler_names(self._pod, self._start_s)
+                self._reports.report_if_long(self._pod, start_s, "devices", names)
                 await tasks.sleep_until(tasks.now_s + pause_after(tasks.now_s - start_s))
-        finally:
-            self._waiting.discard(self._pod.uid)
         on_resources_taken(self._cluster, self._pod, tasks.now_s)
         return reason
 

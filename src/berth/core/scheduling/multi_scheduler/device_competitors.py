@@ -16,10 +16,10 @@ Berth assumes the predicted allocation in its cache, so that its own pods use ot
 """
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
 from itertools import chain, takewhile
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from berth.api.allocation_conflicts import DeviceLedger, taken_devices
 from berth.api.dra import ResourceClaim
@@ -32,15 +32,11 @@ from berth.core.plugins.dynamic_resources.claims import find_claims
 from berth.core.plugins.dynamic_resources.extended_resources import may_be_devices
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
-from berth.core.scheduling.multi_scheduler.foreign_pods import (
-    FILTERING_S,
-    ForeignPods,
-    is_ready,
-    needs_devices,
-    verdict_of,
-)
+from berth.core.scheduling.multi_scheduler.foreign_pods import ForeignPods, is_ready, needs_devices, verdict_of
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag
-from berth.core.scheduling.multi_scheduler.single_node_check import free_on, lacks
+from berth.core.search.nodes.single_node_check import free_on, lacks
+
+_SEARCH_S: Final = 0.02  # the longest search for the devices of foreign pods
 
 
 class _Waiting(NamedTuple):
@@ -137,7 +133,7 @@ class DeviceCompetitors:
         """
         allocator = self._allocator()
         stopwatch = self._core.observer.stopwatch
-        end_s = stopwatch() + FILTERING_S
+        end_s = stopwatch() + _SEARCH_S
         batches = (
             (waiting.pod for uid, waiting in batch.items() if waiting.arrival_s <= chosen_s and uid not in self._stuck)
             for batch in self._by_spec.values()
@@ -193,7 +189,7 @@ class DeviceCompetitors:
         *free_since_s* is the time since which the devices look free to that scheduler.
         """
         row = self._cluster.table.row_of(self._ledger.node_of([claim]))
-        return any(chain.from_iterable(self._suitable(self._undecided(Scope(free_since_s)), row)))
+        return any(self._suitable(self._undecided(Scope(free_since_s)), row))
 
     def could_take(self, ours: Sequence[ResourceClaim], row: int, scope: Scope) -> bool:
         """Return True if another scheduler could give its pending pods the DRA devices that Berth has chosen.
@@ -201,26 +197,55 @@ class DeviceCompetitors:
         *ours* has the claims with these devices. If the prediction runs out of time, the result is True.
         """
         allocator = self._allocator()
-        if allocator is None or not any(chain.from_iterable(self._undecided(scope))):
+        suitable = list(self._suitable(self._undecided(scope), row if self._ledger.node_of(ours) else None))
+        if allocator is None or not suitable:
             return False
-        now_s = self._core.tasks.now_s
-        if now_s < self._in_doubt_until_s:
+        has_time = self._start_search()
+        unseen = self._unseen()
+        lines = (takewhile(has_time, batch) for batch in takewhile(has_time, suitable))
+        theirs = allocator.foresee(row, lines, unseen, ours)
+        if self._core.tasks.now_s < self._in_doubt_until_s:
             return True
+        return bool(theirs) and any(self._ledger.collisions(claim, [*theirs, *unseen]) for claim in ours)
+
+    def scheduler_names(self, pod: PodInfo, free_since_s: float) -> Iterator[str]:
+        """Yield the schedulers of the pending pods that may be about to get a DRA device on the node of *pod*."""
+        row = self._cluster.table.row_of(pod.pod.spec.node_name)
+        for batch in self._suitable(self._undecided(Scope(free_since_s)), row):
+            yield next(batch).pod.spec.scheduler_name
+
+    def test_for_devices(self, row: int) -> Callable[[PodInfo], bool]:
+        """Return a test that is False for a foreign pod whose DRA devices are not free on a node.
+
+        All calls of the test share one time limit, after which every pod passes.
+        """
+        has_time = self._start_search()
+
+        def may_get_devices(pod: PodInfo) -> bool:
+            if not (needs_devices(self._cluster, pod) and (allocator := self._allocator()) and has_time(pod)):
+                return True
+            claims, missing = find_claims(pod.pod, self._claims, of_groups=True)
+            if missing or any(each.status.allocation for each in claims):
+                return not (missing and verdict_of(pod.pod) is not None)
+            offered = free_on(self._cluster.table, row)
+            if not claims and all(offered.get(name) for name in self._cluster.device_classes.backed(pod.asked)):
+                return True  # a device plugin provides the extended resource on this node
+            return bool(allocator.foresee(row, [[pod]], self._unseen(), ()))
+
+        return may_get_devices
+
+    def _start_search(self) -> Callable[[object], bool]:
+        """Return a function that says whether a search for foreign pods' devices may go on."""
+        now_s = self._core.tasks.now_s
         stopwatch = self._core.observer.stopwatch
-        end_s = stopwatch() + FILTERING_S
+        end_s = stopwatch() + _SEARCH_S
 
         def has_time(_: object) -> bool:
-            if stopwatch() >= end_s:
+            if now_s >= self._in_doubt_until_s and stopwatch() >= end_s:
                 self._in_doubt_until_s = now_s + self._lag.lag_s
             return now_s >= self._in_doubt_until_s
 
-        unseen = self._unseen()
-        batches = takewhile(has_time, self._undecided(scope))
-        suitable = self._suitable(batches, row if self._ledger.node_of(ours) else None)
-        theirs = allocator.foresee(row, (takewhile(has_time, batch) for batch in suitable), unseen, ours)
-        if now_s < self._in_doubt_until_s:
-            return True
-        return bool(theirs) and any(self._ledger.collisions(claim, [*theirs, *unseen]) for claim in ours)
+        return has_time
 
     def _undecided(self, scope: Scope) -> Iterator[Iterator[PodInfo]]:
         """Yield other schedulers' pending pods that may be about to get a freed DRA device, grouped by identical spec.
@@ -284,19 +309,19 @@ class DeviceCompetitors:
 
         Only node constraints, such as the node selector, and resource requests are checked. The resources of assumed
         pods count as free, and pods that are assumed on another node are omitted. If *row* is None, all batches are
-        yielded unchanged.
+        yielded that have any pod.
         """
-        if row is None:
-            yield from batches
-            return
         table = self._cluster.table
-        assumed = [pod for uid, pod in table.pods(row).items() if self._cluster.is_assumed(uid)]
-        free = free_on(table, row, without=assumed)
+        on_node = {} if row is None else table.pods(row)
+        assumed = [pod for uid, pod in on_node.items() if self._cluster.is_assumed(uid)]
+        free = {} if row is None else free_on(table, row, without=assumed)
         for batch in batches:
-            first = next(batch, None)
-            if first and matches_node_constraints(table, row, first) and not lacks(self._cluster, free, first):
-                pods = chain([first], batch)
-                yield (pod for pod in pods if pod.uid in table.pods(row) or not self._cluster.is_assumed(pod.uid))
+            pods = (pod for pod in batch if row is None or pod.uid in on_node or not self._cluster.is_assumed(pod.uid))
+            first = next(pods, None)
+            if first is None or lacks(self._cluster, free, first):
+                continue
+            if row is None or matches_node_constraints(table, row, first):
+                yield chain([first], pods)
 
     def _unseen(self) -> list[ResourceClaim]:
         """Return the claims that Berth is allocating or has just allocated, which other schedulers may not see."""

@@ -1,4 +1,4 @@
-"""Detects that another scheduler has a backlog, and which of its pending pods may still have a write in that backlog.
+"""Detects which of another scheduler's pods may still have the allocation of a device in that scheduler's backlog.
 
 kube-scheduler's writes queue in one line behind its rate limit of 50 a second. After a burst of 15,000 pods, a decision
 stays invisible for 5 minutes. A pod with a ResourceClaim queues up to four times: for its nomination, the claim's
@@ -22,7 +22,7 @@ any name therefore counts, until the pods under that name have overtaken the pod
 """
 
 import math
-from collections import OrderedDict, deque
+from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Final
 
@@ -33,13 +33,11 @@ from berth.api.meta import Condition, PodUid
 from berth.api.number_parsing import is_older
 from berth.api.pod import Pod
 from berth.core.cluster.stores.device_claims import names_of_claims
-from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S
+from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_PAUSE_S, LONGEST_WAIT_S
 
 _LATE_S: Final = 5.0  # the fixed waits cover a shorter line, even if a pod has to pass it four times
-_PAUSE_S: Final = 2.5  # a scheduler with a backlog writes more often, even with a limit of one request a second
 # A scheduler queues a pod's next write when the last one has returned. A pod that arrives meanwhile gets ahead.
 _NEXT_WRITE_S: Final = 5.0
-_BURST: Final = 100  # pods; kube-scheduler's rate limit lets this many requests pass at once
 
 _ClaimKey = tuple[str, str]  # namespace and name
 
@@ -70,8 +68,6 @@ class _Line(msgspec.Struct):
         resumed_s: the first write after the last pause.
         prompt_s: the last prompt write.
         rejected_s: the last rejection of any pod.
-        newest_queued_s: the latest time at which a pod with a write was queued.
-        new: the arrivals of the pods that have no write yet, and are too new for a late one.
         recent: the time of each write of the last `LONGEST_WAIT_S`, with its pod's priority and queueing time.
         reached_s: by priority, the latest queueing time of the earlier writes. The delay lets requests finish that
             have left the line, but are held up, for example by a webhook.
@@ -82,8 +78,6 @@ class _Line(msgspec.Struct):
     prompt_s: float = -math.inf
     written_s: float = -math.inf
     rejected_s: float = -math.inf
-    newest_queued_s: float = -math.inf
-    new: OrderedDict[PodUid, float] = msgspec.field(default_factory=OrderedDict)
     recent: deque[tuple[float, float, float]] = msgspec.field(default_factory=deque)
     reached_s: dict[float, float] = {}
 
@@ -91,32 +85,24 @@ class _Line(msgspec.Struct):
         is_prompt = now_s < pending.changed_s + _LATE_S
         if is_prompt:
             self.prompt_s = now_s
-        if now_s > self.written_s + _PAUSE_S:
+        if now_s > self.written_s + LONGEST_PAUSE_S:
             self.resumed_s = now_s
         is_busy = now_s >= max(self.resumed_s, self.prompt_s, freed_s) + _LATE_S
-        is_late = not (is_prompt or pending.is_written) and now_s >= self.resumed_s + _PAUSE_S
+        is_late = not (is_prompt or pending.is_written) and now_s >= self.resumed_s + LONGEST_PAUSE_S
         if is_busy or is_late:
             self.backlog_s = now_s
         self.written_s = now_s
-        self.new.pop(pending.pod.uid, None)
-        while self.new and next(iter(self.new.values())) <= now_s - _LATE_S:
-            self.new.popitem(last=False)
         self._advance(pending, now_s, is_rejection=is_rejection)
 
     def _advance(self, pending: _Pending, now_s: float, *, is_rejection: bool) -> None:
         queued_s = pending.rejected_s if is_rejection else pending.arrival_s
-        is_quick_rewrite = is_rejection and pending.is_written and now_s <= self.rejected_s + _PAUSE_S
+        is_quick_rewrite = is_rejection and pending.is_written and now_s <= self.rejected_s + LONGEST_PAUSE_S
         if is_rejection:
             self.rejected_s = now_s
-        self.newest_queued_s = max(self.newest_queued_s, queued_s)
         self.recent.append((now_s, -math.inf if is_quick_rewrite else pending.pod.priority, queued_s))
         while self.recent[0][0] <= now_s - LONGEST_WAIT_S:
             _, priority, queued_s = self.recent.popleft()
             self.reached_s[priority] = max(queued_s, self.reached_s.get(priority, queued_s))
-
-    def may_hide_bindings(self, now_s: float) -> bool:
-        """Return True during a backlog, and also in the first seconds of a burst, before any write can be late."""
-        return now_s < self.backlog_s + _LATE_S or (len(self.new) > _BURST and now_s < self.written_s + _PAUSE_S)
 
     def has_overtaken(self, pod: Pod, changed_s: float) -> bool:
         reached_s = (queued_s for priority, queued_s in self.reached_s.items() if priority <= pod.priority)
@@ -146,10 +132,7 @@ class ForeignBacklogs:
         if pod.spec.scheduling_gates or pod.metadata.deletion_timestamp:
             self.pod_left(pod.uid)
             return
-        known = self._remove(pod.uid)
-        pending = known or _Pending(pod, now_s, now_s, now_s, is_written=any(_written_state(pod)))
-        if not (known or pending.is_written):
-            self._lines.setdefault(pod.spec.scheduler_name, _Line()).new[pod.uid] = now_s
+        pending = self.pod_left(pod.uid) or _Pending(pod, now_s, now_s, now_s, is_written=any(_written_state(pod)))
         before = pending.pod
         pending.pod = pod
         self._pending[pod.uid] = pending
@@ -165,14 +148,6 @@ class ForeignBacklogs:
                 pending.rejected_after_s = changed_s
         elif names_of_claims(pod) != names_of_claims(before):
             self.record_change(pod.uid)
-
-    def pod_left(self, uid: PodUid) -> None:
-        if known := self._remove(uid):
-            name = known.pod.spec.scheduler_name
-            if line := self._lines.get(name):
-                line.new.pop(uid, None)
-                if not (line.new or line.recent):  # any user can invent names
-                    del self._lines[name]
 
     def claim_changed(self, old: ResourceClaim | None, new: ResourceClaim | None) -> None:
         if new is None or (old is not None and _progress(old) == _progress(new)):
@@ -206,7 +181,7 @@ class ForeignBacklogs:
             pending.changed_s = self._clock()
             pending.rejected_after_s = -math.inf
 
-    def _remove(self, uid: PodUid) -> _Pending | None:
+    def pod_left(self, uid: PodUid) -> _Pending | None:
         if known := self._pending.pop(uid, None):
             for key in set(_claim_keys(known.pod)):
                 self._users[key].remove(uid)
@@ -236,17 +211,6 @@ class ForeignBacklogs:
         if own and own.has_overtaken(pod, changed_s):
             return False
         return any(not line.has_overtaken(pod, changed_s) for line in self._with_backlog())
-
-    def may_hide_binding(self, scheduler_name: str, time_s: float) -> bool:
-        """Return True if a binding that another scheduler had decided by *time_s* may still be in a backlog.
-
-        A write for any pod that was queued later ends that, whatever its priority, because it was behind the binding.
-        """
-        own = self._lines.get(scheduler_name)
-        if own and own.newest_queued_s > time_s + _NEXT_WRITE_S:
-            return False
-        lines = (line for line in self._lines.values() if line.may_hide_bindings(self._clock()))
-        return any(line.newest_queued_s <= time_s + _NEXT_WRITE_S for line in lines)
 
     def _with_backlog(self) -> Iterator[_Line]:
         return (line for line in self._lines.values() if self._clock() < line.backlog_s + LONGEST_WAIT_S)

@@ -25,8 +25,8 @@ from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors
 from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_pods import ForeignPods, has_valid_requests, is_ready, needs_devices
-from berth.core.scheduling.multi_scheduler.single_node_check import free_on, lacks
 from berth.core.scheduling.wakeups import wake_pods
+from berth.core.search.nodes.single_node_check import free_on, lacks
 
 _LONGEST_S: Final = 600.0  # kube-scheduler gives up a binding by then, unless it is configured otherwise
 _AFTER_VOLUME_S: Final = 5.0  # kube-scheduler looks for the volume each second, and then binds

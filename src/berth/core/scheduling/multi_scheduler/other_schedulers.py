@@ -31,6 +31,7 @@ from berth.core.scheduling.multi_scheduler.foreign_pods import (
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag, pause_after
 from berth.core.scheduling.multi_scheduler.placeholders import Placeholders
 from berth.core.scheduling.multi_scheduler.starved_pods import StarvedPods
+from berth.core.scheduling.waiting.wait_report import WaitReports
 
 _POLL_S: Final = 0.02  # how long PreBind may wait for a volume before the pod gets a placeholder
 
@@ -44,18 +45,20 @@ class OtherSchedulers:
         self._is_live = core.settings.shares_nodes
         lag = ForeignSchedulerLag(core.tasks.clock)
         self._backlogs = ForeignBacklogs(core.tasks.clock)
-        self._foreign = ForeignPods(core, lag, self._backlogs)
+        self._foreign = ForeignPods(core, lag)
         self._starved = StarvedPods(core, self._foreign)
         self.placeholders = Placeholders(core, self._foreign, self._starved, lag)
-        self.binding_wait = BindingWait(core, self._foreign, self.placeholders, lag, self._backlogs)
         ledger = DeviceLedger(shares_hold_counters=core.features.behaviours.dra_shares_hold_counters)
         self._device_competitors = DeviceCompetitors(core, self._foreign, lag, self._backlogs, ledger)
-        self._in_claim_wait: set[PodUid] = set()
+        self.waits = WaitReports(core)
+        self.binding_wait = BindingWait(
+            core, self._foreign, self.placeholders, lag, self._device_competitors, self.waits
+        )
         self._bindings = ForeignBindings(
             core, self._foreign, self._backlogs, self._device_competitors, self.binding_wait.on_foreign_pod
         )
         if self._is_live:
-            claim_wait = partial(ClaimWait, core, self._device_competitors, ledger, lag, self._in_claim_wait)
+            claim_wait = partial(ClaimWait, core, self._device_competitors, ledger, lag, self.waits)
             core.cluster.device_claims.are_shared = self._are_known
             core.cluster.device_claims.wait_for_others = lambda pod: claim_wait(pod) if self._are_known() else None
             collisions = Collisions(core, self._device_competitors, ledger, lag)
@@ -110,7 +113,7 @@ class OtherSchedulers:
 
     def on_resources_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
         if self._foreign:
-            self._foreign.on_resources_freed(node_name, ended)
+            self._foreign.on_resources_freed(node_name)
             self._device_competitors.note_retry_event()
         if ended is not None:
             self._foreign.pod_ended(ended)
@@ -145,6 +148,7 @@ class OtherSchedulers:
 
     def _foreign_pod_bound(self, pod: Pod) -> None:
         self._foreign.was_bound(pod)
+        self._backlogs.record_write(pod.uid, self._foreign.freed_s(pod.spec.node_name))
         if (placed := self._cluster.placed(pod.uid)) is None:
             return
         name = placed.node_name
@@ -206,7 +210,7 @@ class OtherSchedulers:
             waited_s = self._tasks.now_s - start_s
             poll_s = _POLL_S if waited_s < LONGEST_WAIT_S else pause_after(waited_s)  # a backlog can last for long
             await self._tasks.sleep_until(self._tasks.now_s + poll_s)
-            if not (pre_bind.is_done or pre_bind.awaits_write or pod.uid in self._in_claim_wait):
+            if not (pre_bind.is_done or pre_bind.awaits_write or pod.uid in self.waits.is_reported):
                 self.keep_for_binding(pod)
                 return
 

@@ -23,11 +23,11 @@ from berth.core.framework.must_wait import MustWait, Progress
 from berth.core.framework.status import Code
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.dry_run_verdicts import DryRunFinders
-from berth.core.scheduling.multi_scheduler.single_node_check import amounts_of, free_on, lacks
 from berth.core.search.nodes.diagnosis import FitError
 from berth.core.search.nodes.filters import CycleError
 from berth.core.search.nodes.find_nodes import Found, Outcome
 from berth.core.search.nodes.relaxed_spread import relaxed_if_due
+from berth.core.search.nodes.single_node_check import amounts_of, free_on, lacks
 
 _MOST_COMPARED: Final = 64  # nodes per call; reading their pods takes a few milliseconds
 

@@ -37,7 +37,7 @@ from berth.core.scheduling.multi_scheduler.foreign_pods import (
     RaisedPod,
     has_valid_requests,
 )
-from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import ForeignSchedulerLag
+from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import BATCH_SCHEDULERS, ForeignSchedulerLag
 from berth.core.scheduling.multi_scheduler.starved_pods import StarvedPods
 
 _LOG = logging.getLogger(__name__)
@@ -50,7 +50,6 @@ _RETRY_S: Final = 1.0  # after a failed write
 _REJECTED_S: Final = 60.0  # the permission may be granted later, and one rejected request a minute is cheap
 _REFRESH_S: Final = 10.0  # kube-scheduler 1.34 forgets the nomination of a gated pod at a restart, until it is updated
 _REFRESHES_PER_S: Final = 10  # for all placeholders together; a fifth of the default rate of requests
-_WITH_OTHER_QUEUES: Final = frozenset({"volcano", "yunikorn", "kai-scheduler"})  # these ignore gated pods
 
 
 class PlaceholderReason(enum.Enum):
@@ -292,7 +291,7 @@ class Placeholders:
         waiting = {each.scheduler_name for each in self._foreign.waiting()}
         active = self._foreign.active_schedulers()
         seen = self._foreign.recently_active()
-        names = sorted((waiting | active) - _WITH_OTHER_QUEUES)
+        names = sorted((waiting | active) - BATCH_SCHEDULERS)
         # A removed scheduler leaves waiting pods behind, so signs of life count first.
         return max(
             names,
@@ -364,7 +363,7 @@ class Placeholders:
             return self._failed(target, answer)
         created = self._existing.setdefault(target.name, answer.object)
         renamed = created.spec.scheduler_name  # some clusters send all pods to another profile of kube-scheduler
-        if self._foreign.is_foreign(created) and renamed not in _WITH_OTHER_QUEUES:
+        if self._foreign.is_foreign(created) and renamed not in BATCH_SCHEDULERS:
             target.scheduler_name = renamed
         if changes := changes_by_admission(created, target.pod.pod, target.pod.asked, target.scheduler_name):
             self._on_rejected(target, f"admission has changed its {changes}")

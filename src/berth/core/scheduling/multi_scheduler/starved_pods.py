@@ -32,7 +32,7 @@ from berth.core.cluster.reservations.node_reservations import NodeReservation
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.foreign_pods import ForeignPods, has_valid_requests
 from berth.core.scheduling.multi_scheduler.placeholder_nodes import PlaceholderNodes
-from berth.core.scheduling.multi_scheduler.single_node_check import free_on, lacks
+from berth.core.search.nodes.single_node_check import free_on, lacks
 
 # Applies to single pods and to reservations separately; refreshing this many placeholders takes 13 s.
 _MOST_SLOTS: Final = 128

@@ -11,4 +11,5 @@ Read in this order:
 3. `filter_cache` and `score_cache` store results by node. `equivalence_cache` finds the caches for a pod.
 4. `nominated_pods` finds the nominated pods that the filters must count.
 5. `extender_queries` consults scheduler extenders without blocking the scheduling loop.
+6. `single_node_check` checks one pod on one node, outside a scheduling cycle.
 """

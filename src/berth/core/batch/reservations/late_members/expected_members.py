@@ -27,7 +27,7 @@ from berth.core.cluster.pod_deadlines import seconds_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.node_reservations import NodeReservations
 from berth.core.cluster.table.slots import slots_on_nodes
-from berth.core.scheduling.multi_scheduler.single_node_check import free_on
+from berth.core.search.nodes.single_node_check import free_on
 
 LATE_MEMBER_TIMEOUT_S: Final = (
     1800.0  # from the start; large images load within this time, and a pod may never get ready
