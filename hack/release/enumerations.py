@@ -17,6 +17,7 @@ from berth.core.gpu_count import STATES
 from berth.core.messages.core_events import WriteResult
 from berth.core.messages.extender_calls import Verb
 from berth.core.scheduling.extenders.extenders import result_label
+from berth.core.scheduling.held_back import HeldBack
 from berth.core.scheduling.multi_scheduler.placeholders import PlaceholderReason
 from berth.core.search.gangs.cycle_types import Cause
 from berth.core.search.gangs.failure_messages import unproven
@@ -49,6 +50,7 @@ def label_values() -> Iterator[str]:
         ("berth_extender_duration_seconds", "result"): map(result_label, WriteResult),
         ("berth_extender_duration_seconds", "verb"): get_args(Verb),
         ("berth_gpus", "state"): STATES,
+        ("berth_pods_held_back", "reason"): [reason.value for reason in HeldBack],
         ("berth_placeholders", "reason"): [reason.name.lower() for reason in PlaceholderReason],
         ("berth_plugin_faults_total", "kind"): map(guard._kind, errors),
         ("berth_pod_groups_waiting", "cause"): _group_causes(),

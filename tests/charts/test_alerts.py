@@ -1,4 +1,4 @@
-"""The chart's alerts for evictions and for the operator, evaluated by promtool on series with one sample a minute."""
+"""The chart's alerts for evictions, held pods and the operator, evaluated by promtool with one sample a minute."""
 
 import subprocess
 from itertools import accumulate
@@ -102,6 +102,31 @@ LOOPS = {
 def test_repeated_evictions(series, firing, check):
     # Versions of Prometheus differ by a minute in the edges of a window, so the checks avoid these edges.
     check("BerthRepeatedEvictions", series, firing, checked=range(8, LOOP_MINUTES, 10))
+
+
+def held(reason, values, leads="1x40"):
+    return {
+        f'berth_pods_held_back{{job="berth",instance="a",reason="{reason}"}}': values,
+        'leader_election_master_status{job="berth",instance="a"}': leads,
+    }
+
+
+HELD = {
+    "pods wait for a backlog": (held("other_scheduler", "0x4 6x5 0x20"), range(7, 11)),
+    "pods wait for a watch": (held("stale_watch", "1x30"), range(2, MINUTES)),
+    "a backlog ends within two minutes": (held("other_scheduler", "0x4 6 6 0x24"), ()),
+    "some pod always waits for a moment": (held("contested", "3x30"), ()),
+    "the replica has lost its lease": (held("other_scheduler", "6x30", leads="0x30"), ()),
+}
+
+
+@pytest.mark.parametrize(("series", "firing"), HELD.values(), ids=HELD)
+def test_pods_held_back(series, firing, check):
+    check("BerthPodsHeldBack", series, firing)
+
+
+def test_a_pod_that_waits_for_its_volume_for_half_an_hour_is_reported(check):
+    check("BerthPodsWait", held("pre_bind", "1x40"), firing=[35], checked=[25, 35])
 
 
 OPERATORS = {

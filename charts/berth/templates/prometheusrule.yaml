@@ -23,6 +23,8 @@ spec:
         # A standby has a queue too. Only the leader's says which pods wait.
         - record: berth:pending_pods
           expr: sum by (job, queue) (scheduler_pending_pods{ {{- $job -}} } * on (job, instance) group_left () {{ $leads }})
+        - record: berth:pods_held_back
+          expr: sum by (job, reason) (berth_pods_held_back{ {{- $job -}} } * on (job, instance) group_left () {{ $leads }})
         - alert: BerthNoLeader
           expr: (sum({{ $leads }}) or vector(0)) < 1
           for: 2m
@@ -69,14 +71,25 @@ spec:
           annotations:
             summary: Pods that fit at the first attempt wait more than 5 seconds for their node.
             description: The dashboard's row "Where the time goes" shows which step is slow.
+        # Both reasons are rare in a healthy cluster, whereas a busy one may always have some pod with each of the others.
+        - alert: BerthPodsHeldBack
+          expr: berth:pods_held_back{ {{- $job }},reason=~"other_scheduler|stale_watch"} > 0
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: For two minutes, pods that have a node have waited for another scheduler or for a watch.
+            description: See the causes with "kubectl get events -A --field-selector reason=FailedScheduling".
         {{- if not .withoutPodsWait }}
         - alert: BerthPodsWait
-          expr: berth:pending_pods{ {{- $job }},queue="unschedulable"} > 0
+          expr: >-
+            berth:pending_pods{ {{- $job }},queue="unschedulable"} > 0
+            or berth:pods_held_back{ {{- $job }},reason=~"permit|pre_bind|gang"} > 0
           for: 30m
           labels:
             severity: info
           annotations:
-            summary: Some pods have been unschedulable for half an hour.
+            summary: Some pods have been unschedulable, or have waited before their binding, for half an hour.
             description: See the reasons with "kubectl get events -A --field-selector reason=FailedScheduling".
         {{- end }}
         # An old job may only just have come within the guarantee, and reclaim takes time.

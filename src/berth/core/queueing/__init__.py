@@ -12,29 +12,45 @@ members, and ``batch_retries/`` avoids retries that would fail again.
 
 In addition to kube-scheduler's gates and backoff, these delays can postpone a job. The modules are below ``core/``.
 
-| Module | A job waits because | Until |
+| Module | It holds | Until |
 |---|---|---|
-| transitions | it is a pod group that keeps failing | its rate limit allows the next attempt |
-| scale_up_budget | it needs more new nodes than its tenant may use | the jobs ahead start, leave or time out |
-| parked_jobs | an older job of its tenant that is no larger is pending | that job stops waiting |
-| requeue_on_release | too few resources are free | enough may be free, or another event helps |
-| over_quota | it would exceed a quota limit | enough quota is available |
-| driver_throttle | drivers without executors fill its nodes | one gets an executor, or a timeout |
-| optional_members | its optional members would borrow what a guaranteed job needs | that job has had an attempt |
-| eviction_delay, relocation_timer | new nodes or ending pods may make evictions unnecessary | a timeout |
-| preemption_backoff | it preempted pods but did not start | a timeout or, for some causes, a change of the pod |
-| kubelet_rejections | a kubelet rejected two similar pods | a backoff ends, or the kubelet admits such a pod |
-| futile_retries | a check has ruled out its periodic retry | the next check, or another event |
-| retry_throttle | many retries or message updates coincide | the earlier ones are done |
-| sweep | no event has requeued it, although it could start | the sweep reaches it |
-| namespace_cpu_budgets | its namespace's searches took too long | the budget has refilled |
-| stale_node_reports | a node's resource report may predate its evictions | it fits, or 10 s after its victims end |
-| binding_wait | another scheduler may want the same resources | that scheduler has caught up |
-| stale_kinds, extending/timers | a watch or a plugin's timer lacks current data | it arrives, or the timer's timeout |
-| user_plugins | a plugin returned `not_before` | that time |
-
-A pod with `berth.dev/relax-spread-after` is retried by the timer of ``user_plugins`` too; see ``spread_waits``.
+| pending_groups | the members of a gang that lacks its minimum or its group | the members or the group exist |
+| transitions | a pod group that keeps failing | its rate limit allows the next attempt |
+| scale_up_budget | a job that needs more new nodes than its tenant may use | the jobs ahead start, leave or time out |
+| parked_jobs | a job behind an older one of its tenant that is no larger | that job stops waiting |
+| requeue_on_release | a job for which too few resources are free | enough may be free, or another event helps |
+| over_quota | a job that would exceed a quota limit | enough quota is available |
+| driver_throttle | a driver whose nodes are full of drivers without executors | one gets an executor, or a timeout |
+| optional_members | optional members that would borrow what a guaranteed job needs | that job has had an attempt |
+| eviction_delay, relocation_timer | a job that new nodes or ending pods may spare its evictions | a timeout |
+| preemption_backoff | a job that preempted pods but did not start | a timeout or, for some causes, a pod update |
+| evictions | a preemptor | the API server has answered the deletions of its victims |
+| kubelet_rejections | pods similar to two that a kubelet rejected | a backoff ends, or the kubelet admits such a pod |
+| futile_retries | a job whose periodic retry a check has ruled out | the next check, or another event |
+| retry_throttle | a job whose retry or message coincides with many others | the earlier ones are done |
+| sweep | a job that could start, but that no event has requeued | the sweep reaches it |
+| namespace_cpu_budgets | the gangs and very large pods of a namespace with slow searches | the budget has refilled |
+| waiting_attempts | a job whose attempt needs an extender or a slow search | the response, the result, or a timeout |
+| chunk_interleaving | a job that could take what a half-placed large gang needs | that gang's attempt ends |
+| stale_node_reports | a preemptor whose node's report may predate its evictions | it fits, or a timeout |
+| stale_kinds | the pods that need a kind whose watch is interrupted | the watch has caught up |
+| extending/timers | the pods of a profile whose plugin lacks its first data | the data arrives, or a timeout |
+| user_plugins | a pod for which a plugin returned `not_before` | that time |
+| spread_waits | a pod with `berth.dev/relax-spread-after` whose spread is unmet | the spread can be met, or that time |
+| DaemonSetRoom | a pod that would fill a node that lacks a DaemonSet's pod | that pod arrives, or a timeout |
 
 ``scale_up_budget`` delays only the request for new nodes. ``eviction_delay``, ``preemption_backoff`` and
 ``stale_node_reports`` delay only preemption, and ``kubelet_rejections`` only the use of the rejecting node.
+
+These waits hold a pod that has a node, and so is in no queue. `held_back` counts such pods for the metrics.
+
+| Module | It holds | Until |
+|---|---|---|
+| binding_wait | a pod whose node another scheduler's pods could fill | that scheduler has caught up, or 10 minutes |
+| claim_wait | a pod whose device another scheduler's pod could get | that pod is decided or stuck, or a timeout |
+| binding_cycle | a pod in Permit, or in PreBind for a volume or a device | the plugin is done, or its timeout |
+| group_binding | the members of a gang that wait for the others | enough are ready, or a needed one fails |
+| group_binding | a member of a partly bound gang whose binding failed | a retry succeeds, or the gang's patience ends |
+| held_pods | a pod that needs a kind whose watch is interrupted | the watch has caught up |
+| kube/post_binding | a pod whose binding got no answer | a retry succeeds, or the request has expired |
 """

@@ -7,7 +7,7 @@ Read the modules in this order:
 
 1. `core_state`: the cache, queue and profiles that all other modules share.
 2. `event_handlers` and `wakeups`: how watch events update the cache and requeue pods.
-3. `schedule_one`, `pod_cycle`, `binding_cycle` and `failures`: the path of one pod.
+3. `schedule_one`, `pod_cycle`, `binding_cycle` and `failures`: the path of one pod. `held_back` counts its waits.
 4. `coroutine_runner`: the coroutines that take the place of goroutines.
 5. `groups` for gangs, `evicting` for preemption, `waiting` for suspended attempts, and `multi_scheduler` for nodes that
    are shared with other schedulers.

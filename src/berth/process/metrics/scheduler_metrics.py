@@ -216,6 +216,12 @@ class QueueFamilies:
         self.pending = registry.gauge("scheduler_pending_pods", "Pending pods, by queue.", ("queue",), _STABLE)
         for queue in row.metrics.pending_pods_queues:
             _ = self.pending[queue,]
+        self.held_back = registry.gauge(
+            "berth_pods_held_back",
+            "Pending pods that have a node, and so are in no queue, by what delays their binding: contested, "
+            "other_scheduler, stale_watch, permit, pre_bind, gang or binding.",
+            ("reason",),
+        )
         self.incoming = registry.counter(
             "scheduler_queue_incoming_pods_total",
             "Pods that entered a queue, by the queue and the event.",
@@ -417,6 +423,7 @@ class SchedulerMetrics(Observer):
     def _set_gauges(self, counts: SchedulerCounts) -> None:
         queues = {**counts.queue, **counts.members}
         _set_all(self._queue.pending, {it: counts.queue.get(it, 0) + counts.members.get(it, 0) for it in queues})
+        _set_all(self._queue.held_back, counts.held_back)
         _set_all(self._cycle.cache_size, counts.cache)
         _set_all(self._cycle.placeholders, counts.placeholders)
         _set_all(self._cycle.work, counts.running)
