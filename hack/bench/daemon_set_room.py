@@ -86,7 +86,8 @@ def main() -> None:
     options = parser.parse_args()
     scene = CountedScene(a_workload(options.nodes, options.daemon_sets), COUNTED_PODS, options.at_once)
     without = _count(scene)
-    with_plugin = _count(scene._replace(profiles=[WITH_PLUGIN]))
+    # Under callgrind, the plugin's first pass over the nodes would time out, and go on among the counted pods.
+    with_plugin = _count(scene._replace(profiles=[WITH_PLUGIN], flags=["--plugin-timeout=5m"]))
     change = with_plugin / without - 1
     print(f"instructions per pod: {without:,} without the plugin, {with_plugin:,} with it, {change:+.1%}")
 

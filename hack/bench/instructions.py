@@ -41,6 +41,7 @@ class CountedScene(NamedTuple):
     counted: int
     pods_at_once: int
     profiles: Sequence[Json] = ()
+    flags: Sequence[str] = ()
 
 
 def scenes() -> dict[str, CountedScene]:
@@ -62,7 +63,7 @@ async def instructions_per_pod(scene: CountedScene, tree: Path, folder: Path) ->
     environment = ("env", f"PYTHONPATH={tree / 'src'}", "PYTHONHASHSEED=0", "OPENBLAS_NUM_THREADS=1")
     callgrind = ("valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={output}")
     async with serving(api, folder, PAUSE_S, scene.profiles) as (target, flags):
-        command = (*environment, *callgrind, sys.executable, "-c", BERTH, *flags)
+        command = (*environment, *callgrind, sys.executable, "-c", BERTH, *flags, *scene.flags)
         async with running(command, target, folder / "berth.log") as process:
             counting = asyncio.ensure_future(_count(api, scene, process.pid))
             ended = asyncio.ensure_future(process.wait())

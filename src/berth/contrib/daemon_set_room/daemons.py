@@ -47,11 +47,15 @@ def states_of(daemons: Sequence[Daemon], nodes: Nodes) -> Floats:
 def pod_requests(daemons: Sequence[Daemon], nodes: Nodes, resources: Sequence[str]) -> Floats:
     """Return what the DaemonSets' pods take, in shape (resources, DaemonSets, nodes). Their templates may differ."""
     rows = {(each.namespace, each.name): row for row, each in enumerate(daemons)}
+    found = [
+        (rows[key], column, pods[key].requests)
+        for column, pods in enumerate(nodes.daemon_pods())
+        for key in pods.keys() & rows.keys()
+    ]
+    cells = [row for row, _, _ in found], [column for _, column, _ in found]
     requests = np.zeros((len(resources), len(daemons), len(nodes)))
-    for column, pods in enumerate(nodes.daemon_pods()):
-        for key in pods.keys() & rows.keys():
-            taken = pods[key].requests
-            requests[:, rows[key], column] = [1 if name == "pods" else taken[name] for name in resources]
+    for matrix, name in zip(requests, resources, strict=True):
+        matrix[cells] = 1 if name == "pods" else [taken[name] for _, _, taken in found]
     return requests
 
 

@@ -120,6 +120,13 @@ class _RecordingMap(Mapping[str, Any]):
         return repr(dict(self))
 
 
+class _Amounts(dict[str, int]):
+    """A missing resource gives 0, as with a `Counter`, which takes several times as long to create."""
+
+    def __missing__(self, _name: str) -> int:
+        return 0
+
+
 class _RecordingSection(ReadOnly):
     """A pod's metadata, spec or status that records which fields are read. Only the first read is slow."""
 
@@ -171,7 +178,7 @@ class Pod(ReadOnly):
     @cached_property
     def requests(self) -> Mapping[str, int]:
         """The total requests: thousandths of a core for `cpu`, else bytes or a count. A missing resource gives 0."""
-        amounts = Counter(self._info.taken)
+        amounts = _Amounts(self._info.taken)
         return MappingProxyType(amounts) if self._reads is None else _RecordingMap(amounts, ("taken",), self._reads)
 
     @cached_property
