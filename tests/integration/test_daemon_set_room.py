@@ -8,8 +8,11 @@ import time
 from contextlib import closing
 
 import pytest
+import yaml
+from testkit.live.deployed import manifest
 from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.scene import ALONE, Scene, path_of
+from testkit.live.shared_nodes import THEIRS, kube_scheduler, wait_for_kube_scheduler
 from testkit.servers.client import NODES, PODS, ApiClient
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane, free_ports
@@ -103,6 +106,33 @@ def test_a_rollout_on_four_full_nodes(scene, has_plugin):
     assert (updated == 4) == has_plugin
     assert jobs <= scene.pending() | scene.placements().keys()
     assert scene.events("Preempted") == []
+
+
+def test_the_chart_s_profile_overcommits_no_new_node_beside_kube_scheduler(envtest_assets, tmp_path):
+    profiles = yaml.safe_load(manifest("ConfigMap")["data"]["config.yaml"])["profiles"]
+    agent = a_daemon_set("agent", "500m")
+    agent["spec"]["template"]["spec"] |= {"schedulerName": THEIRS, "priorityClassName": "system-node-critical"}
+    nodes = [f"new-{number}" for number in range(5)]
+    tasks = [f"task-{number}" for number in range(20)]
+    with (
+        ControlPlane(envtest_assets) as plane,
+        closing(Scene(RealCluster(plane), tmp_path)) as scene,
+        kube_scheduler(scene, envtest_assets),
+    ):
+        plane.start_controller_manager("--controllers=daemonset")
+        wait_for_kube_scheduler(scene)
+        scene.start_scheduler(config={**ALONE, "profiles": profiles})
+        scene.create(*(a_node(name, cpu="4", taints=[a_taint("example.com/starting")]) for name in nodes), agent)
+        scene.create(*(a_pod(name, cpu="1", schedulerName="berth") for name in tasks))
+        for name in tasks:
+            scene.unschedulable(name, "0/")
+        for name in nodes:
+            scene.api.patch(f"{NODES}/{name}", {"spec": {"taints": None}})
+        scene.until("each node has its agent", lambda: daemon_pods(scene, 1) == (5, 0))
+        scene.until("the tasks fill the nodes", lambda: len(scene.placements()) >= 20)
+        placements = scene.placements()
+        assert sorted(placements[name] for name in tasks if name in placements) == sorted(3 * nodes)
+        assert scene.events("Preempted") == []
 
 
 def test_rollouts_keep_their_room_beside_a_broken_daemon_set(envtest_assets, tmp_path):
