@@ -69,7 +69,10 @@ class Arena:
 
     def kubectl(self, *arguments: str) -> None:
         access = f"--kubeconfig={self.plane.admin_kubeconfig}", f"--cache-dir={self.scene.folder / 'kubectl'}"
-        subprocess.run([self.plane.assets / "kubectl", *access, *arguments], stdout=subprocess.DEVNULL, check=True)
+        command = [self.plane.assets / "kubectl", *access, *arguments]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise ChildProcessError(f"kubectl {' '.join(arguments)}: {done.stderr}")
 
     def start_controllers(self) -> None:
         self.plane.start_controller_manager(f"--controllers={_CONTROLLERS}")

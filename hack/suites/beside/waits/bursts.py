@@ -19,7 +19,7 @@ _SHARED = Pool("shared", 200, 32)
 _DEDICATED = Pool("dedicated", 10, 32, is_dedicated=True)
 _PROBES = {**PRIORITIES, "dedicated": _DEDICATED.required}
 _NUM_PODS = 2000
-_HEAD_START = 600  # pods; the backlog then lasts while the others are created, even on a busy machine
+_HEAD_START = 1000  # pods; the backlog then lasts while the others are created, even on a busy machine
 _WHOLE_BURST_S = 90.0  # a limit; 2000 pods take 40 s
 _SAMPLE_S = 12.0  # three pods of each kind
 _STREAM_PODS_PER_S = 55  # a little more than kube-scheduler binds

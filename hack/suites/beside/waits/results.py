@@ -42,6 +42,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The figures of one play. Rejected and preempted pods are those of all schedulers.
 
     Attributes:
+        rejections: each names a pod that a kubelet has rejected, and its node.
         hidden_wait: how Berth's metrics missed pending pods, if they did.
         cpu_s: of the second scheduler.
         took_s: the whole play, with the start of its servers.
@@ -49,7 +50,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     scene: str
     cast: Cast
-    num_rejected: int = 0
+    rejections: Sequence[str] = ()
     num_preempted: int = 0
     num_placeholders_left: int = 0
     waits: Sequence[Wait] = ()
@@ -99,8 +100,8 @@ def problems_of(result: Result, *, is_overloaded: bool) -> list[str]:
         problems.append(result.hidden_wait)
         if result.num_placeholders_left:
             problems.append(f"{result.num_placeholders_left} placeholders were left")
-        if result.num_rejected and not is_overloaded:
-            problems.append(f"kubelets rejected {result.num_rejected} pods")
+        if result.rejections and not is_overloaded:
+            problems.append(f"kubelets rejected {len(result.rejections)} pods, first {result.rejections[0]}")
         longest = max(result.uncontested_waits, default=Wait(0.0))
         if longest.seconds > LIMIT_S and not is_overloaded:
             problems.append(f"an uncontested pod waited {longest}, and the goal is {GOAL_S:g} s")
@@ -126,7 +127,7 @@ def _cells(result: Result) -> list[str]:
     return [
         result.scene,
         result.cast.name,
-        str(result.num_rejected),
+        str(len(result.rejections)),
         str(result.num_preempted),
         str(len(waits)),
         str(waits[len(waits) // 2]) if waits else "-",

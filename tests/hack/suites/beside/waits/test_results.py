@@ -40,7 +40,7 @@ def test_a_play_needs_a_backlog_that_its_pods_meet(own, foreign, shortfall):
         pytest.param({"uncontested_waits": [Wait(3)]}, False, False, False, id="the goal is narrowly missed"),
         pytest.param({"uncontested_waits": [Wait(0), Wait(6)]}, True, False, False, id="the goal is far exceeded"),
         pytest.param({"uncontested_waits": [Wait(20, True)]}, True, False, False, id="a pod is never bound"),
-        pytest.param({"num_rejected": 1}, True, False, False, id="a pod is rejected"),
+        pytest.param({"rejections": ["pod on node"]}, True, False, False, id="a pod is rejected"),
         pytest.param({"num_placeholders_left": 1}, True, True, False, id="a placeholder is left"),
         pytest.param({"hidden_wait": "counted 0 of 1"}, True, True, False, id="the metrics miss a pod"),
         pytest.param({"shortfall": "no backlog"}, True, True, True, id="the play proves nothing"),
@@ -58,7 +58,7 @@ def test_what_fails_a_play(figures, fails_berth, fails_under_overload, fails_bas
 def test_the_table_has_a_row_for_each_play_and_a_line_for_each_problem():
     waits = [Wait(21, is_open=True), Wait(0.1), Wait(0.3)]
     results = [
-        Result(scene="third", cast=BASELINE, num_rejected=12, took_s=9, remark="a remark"),
+        Result(scene="third", cast=BASELINE, rejections=["pod on node"] * 12, took_s=9, remark="a remark"),
         Result(scene="third", cast=RELEASED, waits=waits, uncontested_waits=waits, cpu_s=1.5, took_s=50),
     ]
     assert table(results, is_overloaded=False).splitlines() == [
