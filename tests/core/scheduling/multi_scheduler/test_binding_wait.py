@@ -108,21 +108,6 @@ def test_a_foreign_pod_that_waits_for_a_device_is_a_competitor_only_where_one_is
     assert with_claims("gpu").add(a_pod("own", cpu="1")).run().writes == []
 
 
-@pytest.mark.parametrize(("device_class", "is_rival"), [("missing", False), (None, True)])
-def test_that_holds_also_if_our_pod_needs_a_device(device_class, is_rival):
-    world = with_claims("gpu")
-    if device_class:
-        wanted = a_device_claim("theirs")
-        (request,) = wanted.spec.devices.requests
-        request = replace(request, exactly=replace(request.exactly, device_class_name=device_class))
-        devices = replace(wanted.spec.devices, requests=(request,))
-        world.put(kinds.RESOURCE_CLAIM, replace(wanted, spec=replace(wanted.spec, devices=devices)))
-    claims = (PodResourceClaim(name="device", resource_claim_name="ours"),)
-    world.holds = lambda request: isinstance(request, PatchObject)
-    world.add(a_pod("own", cpu="1", spec={"resource_claims": claims})).run()
-    assert (PatchObject not in world.writes) == is_rival
-
-
 def test_a_foreign_pod_that_a_taint_keeps_off_is_no_competitor():
     world = SharedNodes(1).change_node("n1", taints=(Taint(key="ours", effect="NoSchedule"),))
     world.add(theirs("rival"), a_pod("own", cpu="1", tolerations=[Toleration(key="ours", operator="Exists")]))

@@ -1,9 +1,15 @@
 """Both sides of the wait for another scheduler: no contested node is overcommitted, and no other pod is delayed."""
 
 import pytest
+from testkit.builders.storage import claim
 from testkit.drivers.other_scheduler import TwoSchedulers
+from testkit.drivers.shared_nodes import theirs
 
+from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
+from berth.api.pod import PodResourceClaim
+from berth.api.selectors import LabelSelector
 from berth.core.cluster.reservations.preemptions import SYSTEM_CRITICAL
+from berth.testing.builders import a_pod
 
 GOAL_S = 2
 
@@ -38,6 +44,12 @@ def test_new_empty_nodes_do_not_make_a_scheduler_that_spreads_look_as_if_it_pack
     assert (world.longest_wait_s, world.overcommitted()) == (0, [])
 
 
+def test_a_burst_delays_no_pod_that_only_the_large_nodes_of_a_mixed_cluster_can_take():
+    world = TwoSchedulers(shared=(60, 4)).add_nodes("shared", 2, 96).burst(["250m"] * 400).go(0.5)
+    probe(world, 2, cpu="8").drain()
+    assert (world.longest_wait_s, world.overcommitted()) == (0, [])
+
+
 def test_a_steady_stream_above_the_rate_limit_delays_no_pod():
     world = TwoSchedulers(shared=(20, 32), burst=10)
     probe(world, 6, lambda: world.burst(["250m"] * 35))
@@ -58,6 +70,27 @@ def test_a_busy_queue_for_a_full_pool_delays_no_pod_on_other_nodes():
     world = TwoSchedulers(shared=(4, 32), ci=(1, 200), qps=10, burst=2)
     world.decide(world.queue_up(["1"] * 150, "ci")).go(2)
     assert probe(world, 2).longest_wait_s == 0
+
+
+def term(app):
+    terms = (PodAffinityTerm(label_selector=LabelSelector(match_labels={"app": app}), topology_key="pool"),)
+    return PodAffinity(required_during_scheduling_ignored_during_execution=terms)
+
+
+STUCK = {
+    "its volume is missing": {"volumes": (claim("missing"),)},
+    "its device claim is missing": {"resource_claims": (PodResourceClaim(name="gpu", resource_claim_name="missing"),)},
+    "it repels a running pod": {"affinity": Affinity(pod_anti_affinity=term("web"))},
+}
+
+
+@pytest.mark.parametrize("is_tried", [True, False])
+@pytest.mark.parametrize("spec", STUCK.values(), ids=STUCK)
+def test_a_stuck_foreign_pod_makes_no_pod_wait_for_a_burst_in_another_pool_if(spec, is_tried):
+    world = TwoSchedulers(shared=(1, 8), ci=(5, 64), burst=20)
+    world.add(a_pod("web", on="shared-0", cpu="0", labels={"app": "web"}), a_pod("job", on="shared-0", cpu="1"))
+    world.add(theirs("database", "7", is_tried=is_tried, spec=spec)).go(5).burst(["100m"] * 200, "ci").go(0.5)
+    assert world.end("job").ours("2").pending() == []
 
 
 # -- contested nodes --------------------------------------------------------------------------------------------------
@@ -87,6 +120,19 @@ def test_unschedulable_pods_that_fill_new_nodes_overcommit_none():
     pods = world.queue_up(["1"] * 200)
     world.go(5).add_nodes("shared", 5, 40).decide(pods).go(1.5)
     assert world.ours("2").drain().overcommitted() == []
+
+
+def test_unschedulable_pods_count_in_full_if_their_rules_may_keep_them_off_the_other_free_nodes():
+    world = TwoSchedulers(shared=(20, 16), zone=(1, 16))
+    world.add(a_pod("database", on="zone-0", cpu="16", labels={"app": "database"}))
+    world.add(*(theirs(f"near-{i}", spec={"affinity": Affinity(pod_affinity=term("database"))}) for i in range(14)))
+    assert world.go(5).add_nodes("zone", 1, 16).ours("4", "zone").pending() == ["own-0"]
+
+
+def test_the_only_empty_node_of_a_busy_cluster_gets_the_first_pods_of_a_burst():
+    world = TwoSchedulers(shared=(40, 32), burst=1)
+    world.add(*(a_pod(f"busy-{i}", on=f"shared-{i}", cpu="22") for i in range(40)))
+    assert world.add_nodes("shared", 1, 32).burst(["1"] * 60).go(0.1).ours("12").drain().overcommitted() == []
 
 
 def test_a_system_critical_pod_waits_for_no_backlog():

@@ -7,13 +7,16 @@ chooses a node. kube-scheduler has no equivalent, and leaves such conflicts to t
 A *foreign pod* is a pod of another scheduler. A *placeholder* is a permanently gated pod that Berth creates with the
 other scheduler's name and nominates to a node, so that this scheduler leaves the resources free.
 
-**When a pod waits.** A pod waits for CPU or memory only if its node is *contested*: the pending foreign pods that may
-use the node could fill it, or one of them conflicts with the pod by a host port or anti-affinity. Unschedulable pods
-that have left the node unused for a second do not count. The wait takes about a second, or until the other scheduler
-has written its *backlog*, the decisions that its rate limit still hides. It ends after 10 minutes at the latest, and a
-system-critical pod never waits for a backlog. While foreign pods keep arriving, a pod that leaves no space for one more
-waits half a second. A pod waits for a DRA device while a foreign pod could get that device, and during a backlog that
-wait has no limit.
+A pod waits before its binding in three cases:
+
+- Its node is *contested*: the node's share of the pending foreign pods that may use it could fill it, in any resource
+  such as CPU or GPUs. A conflict by host port or anti-affinity counts too. Unschedulable pods that have left the node
+  unused for a second do not count. The pod waits about a second. If the other scheduler has a *backlog*, decisions that
+  its rate limit still hides, the pod waits until those are written, unless the pod is system-critical. After 10
+  minutes, the pod is bound if it still fits.
+- Foreign pods were bound in the last 30 s, and another such pod would fit on the node only without this pod. The pod
+  waits half a second.
+- A foreign pod could get the pod's DRA device. During a backlog, this wait has no limit, whatever the priority.
 
 Read the modules in this order:
 

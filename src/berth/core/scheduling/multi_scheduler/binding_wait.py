@@ -38,7 +38,6 @@ from berth.core.messages.instructions import NO_ANSWER, PatchObject, PatchPodSta
 from berth.core.plugins.dynamic_resources.claims import collision_text
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import TimedWait
-from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors
 from berth.core.scheduling.multi_scheduler.foreign_pods import (
     ForeignPods,
     Template,
@@ -75,6 +74,7 @@ class _Waiter(msgspec.Struct, eq=False):
         results_before: `ForeignSchedulerLag.num_results` at the start of the wait.
         num_pending: the foreign pods that were pending then.
         newcomers: other schedulers' pods that were bound or nominated to the pod's node since the last check.
+        fitting: cached filter results of foreign pods on that node, for `NodeContest`.
         nominated_s: when the pod stopped letting the other scheduler go first, and was nominated. Infinity until then.
     """
 
@@ -86,6 +86,7 @@ class _Waiter(msgspec.Struct, eq=False):
     results_before: Counter[str]
     num_pending: int
     newcomers: list[PodInfo] = []
+    fitting: dict[Template, bool] = {}
     nominated_s: float = math.inf
 
 
@@ -98,11 +99,9 @@ class BindingWait:
         foreign: ForeignPods,
         placeholders: Placeholders,
         lag: ForeignSchedulerLag,
-        devices: DeviceCompetitors,
         reports: WaitReports,
     ) -> None:
         self._lag = lag
-        self._devices = devices
         self._reports = reports
         self._core = core
         self._cluster = core.cluster
@@ -217,14 +216,10 @@ class BindingWait:
         row = self._cluster.table.row_of(name)
         if row is None:
             return []
-        was_open = self._is_open(waiter)
         since_s = max(waiter.nominated_s, self._placeholders.settled_s(waiter.mirrored, name))
         protected_since_s = cache(partial(self._protected_since_s, waiter, row))
-        may_get_devices = self._devices.test_for_devices(row)
 
-        def may_take_node(rival: Template) -> bool:
-            if was_open and self._foreign.has_left_unused(rival, row):
-                return False
+        def may_be_binding(rival: Template) -> bool:
             decided_by_s = since_s
             if not self._foreign.excludes(pod, rival):  # a placeholder has no anti-affinity, and may lack the ports
                 priority = rival.sample.priority
@@ -232,9 +227,10 @@ class BindingWait:
                     priority = max(priority, waiter.mirrored.priority)
                 decided_by_s = min(since_s, protected_since_s(rival.scheduler_name, priority))
             is_behind = self._tasks.now_s < self._behind_until_s(rival, waiter, decided_by_s)
-            return (is_behind or not self._lag.has_lag_elapsed(decided_by_s)) and may_get_devices(rival.sample)
+            return is_behind or not self._lag.has_lag_elapsed(decided_by_s)
 
-        return NodeContest(self._cluster, self._foreign, pod, row).rivals(may_take_node)
+        contest = NodeContest(self._core, self._foreign, pod, row, waiter.profile, waiter.fitting)
+        return contest.rivals(may_be_binding, was_open=self._is_open(waiter))
 
     def _behind_until_s(self, rival: Template, waiter: _Waiter, decided_by_s: float) -> float:
         """Return until when the pod of *waiter* must wait for a backlog that may hide a binding of *rival*.

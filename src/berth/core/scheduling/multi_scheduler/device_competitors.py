@@ -16,10 +16,10 @@ Berth assumes the predicted allocation in its cache, so that its own pods use ot
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from itertools import chain, takewhile
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from berth.api.allocation_conflicts import DeviceLedger, taken_devices
 from berth.api.dra import ResourceClaim
@@ -34,9 +34,8 @@ from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_pods import ForeignPods, is_ready, needs_devices, verdict_of
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag
+from berth.core.scheduling.multi_scheduler.node_contest import FILTERING_S
 from berth.core.search.nodes.single_node_check import free_on, lacks
-
-_SEARCH_S: Final = 0.02  # the longest search for the devices of foreign pods
 
 
 class _Waiting(NamedTuple):
@@ -133,7 +132,7 @@ class DeviceCompetitors:
         """
         allocator = self._allocator()
         stopwatch = self._core.observer.stopwatch
-        end_s = stopwatch() + _SEARCH_S
+        end_s = stopwatch() + FILTERING_S
         batches = (
             (waiting.pod for uid, waiting in batch.items() if waiting.arrival_s <= chosen_s and uid not in self._stuck)
             for batch in self._by_spec.values()
@@ -200,11 +199,21 @@ class DeviceCompetitors:
         suitable = list(self._suitable(self._undecided(scope), row if self._ledger.node_of(ours) else None))
         if allocator is None or not suitable:
             return False
-        has_time = self._start_search()
+        now_s = self._core.tasks.now_s
+        if now_s < self._in_doubt_until_s:
+            return True
+        stopwatch = self._core.observer.stopwatch
+        end_s = stopwatch() + FILTERING_S
+
+        def has_time(_: object) -> bool:
+            if stopwatch() >= end_s:
+                self._in_doubt_until_s = now_s + self._lag.lag_s
+            return now_s >= self._in_doubt_until_s
+
         unseen = self._unseen()
         lines = (takewhile(has_time, batch) for batch in takewhile(has_time, suitable))
         theirs = allocator.foresee(row, lines, unseen, ours)
-        if self._core.tasks.now_s < self._in_doubt_until_s:
+        if now_s < self._in_doubt_until_s:
             return True
         return bool(theirs) and any(self._ledger.collisions(claim, [*theirs, *unseen]) for claim in ours)
 
@@ -213,39 +222,6 @@ class DeviceCompetitors:
         row = self._cluster.table.row_of(pod.pod.spec.node_name)
         for batch in self._suitable(self._undecided(Scope(free_since_s)), row):
             yield next(batch).pod.spec.scheduler_name
-
-    def test_for_devices(self, row: int) -> Callable[[PodInfo], bool]:
-        """Return a test that is False for a foreign pod whose DRA devices are not free on a node.
-
-        All calls of the test share one time limit, after which every pod passes.
-        """
-        has_time = self._start_search()
-
-        def may_get_devices(pod: PodInfo) -> bool:
-            if not (needs_devices(self._cluster, pod) and (allocator := self._allocator()) and has_time(pod)):
-                return True
-            claims, missing = find_claims(pod.pod, self._claims, of_groups=True)
-            if missing or any(each.status.allocation for each in claims):
-                return not (missing and verdict_of(pod.pod) is not None)
-            offered = free_on(self._cluster.table, row)
-            if not claims and all(offered.get(name) for name in self._cluster.device_classes.backed(pod.asked)):
-                return True  # a device plugin provides the extended resource on this node
-            return bool(allocator.foresee(row, [[pod]], self._unseen(), ()))
-
-        return may_get_devices
-
-    def _start_search(self) -> Callable[[object], bool]:
-        """Return a function that says whether a search for foreign pods' devices may go on."""
-        now_s = self._core.tasks.now_s
-        stopwatch = self._core.observer.stopwatch
-        end_s = stopwatch() + _SEARCH_S
-
-        def has_time(_: object) -> bool:
-            if now_s >= self._in_doubt_until_s and stopwatch() >= end_s:
-                self._in_doubt_until_s = now_s + self._lag.lag_s
-            return now_s >= self._in_doubt_until_s
-
-        return has_time
 
     def _undecided(self, scope: Scope) -> Iterator[Iterator[PodInfo]]:
         """Yield other schedulers' pending pods that may be about to get a freed DRA device, grouped by identical spec.

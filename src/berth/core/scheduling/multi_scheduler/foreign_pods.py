@@ -54,6 +54,7 @@ class Template(msgspec.Struct, eq=False):
         verdict: the message of the pods' Unschedulable condition. None if their scheduler has not tried them yet.
         amounts: what each pod takes from a node.
         constraints: equal for the templates that may use the same nodes.
+        has_rules: True if volumes, devices, ports or other pods decide where the pods fit, too.
         size_class: equal for the templates that also have requests within a factor of two.
         newest_s: when the last pod joined the template.
         pods: the pods, whose labels may differ. Empty if no such pod exists yet, but one is expected soon.
@@ -64,7 +65,8 @@ class Template(msgspec.Struct, eq=False):
     verdict: str | None
     amounts: dict[str, int]
     constraints: bytes
-    size_class: Hashable
+    has_rules: bool
+    size_class: bytes
     newest_s: float
     pods: dict[PodUid, PodInfo] = {}
 
@@ -72,11 +74,12 @@ class Template(msgspec.Struct, eq=False):
     def of(cls, key: Hashable, sample: PodInfo, now_s: float) -> Self:
         spec = sample.pod.spec
         amounts = amounts_of(sample.asked)
-        node_affinity = spec.affinity and spec.affinity.node_affinity
-        constraints = msgspec.json.encode((spec.node_selector, spec.tolerations, node_affinity))
+        affinity = spec.affinity and spec.affinity.node_affinity
+        required = affinity and affinity.required_during_scheduling_ignored_during_execution
+        constraints = msgspec.json.encode((spec.node_selector, spec.tolerations, required))
         sizes = {name: amount.bit_length() for name, amount in amounts.items()}
-        size_class = constraints + msgspec.json.encode((spec.scheduler_name, sizes, bool(spec.resource_claims)))
-        return cls(key, sample, None, amounts, constraints, size_class, now_s)
+        size_class = constraints + msgspec.json.encode((spec.scheduler_name, sizes))
+        return cls(key, sample, None, amounts, constraints, any(_rules_of(sample)), size_class, now_s)
 
     @property
     def scheduler_name(self) -> str:
@@ -121,7 +124,7 @@ class ForeignPods:
             return False
         verdict = verdict_of(pod)
         now_s = self._tasks.now_s
-        key = _needs_of(info), pod.priority, pod.spec.preemption_policy, verdict is None
+        key = _needs_of(info), info.volumes, pod.priority, pod.spec.preemption_policy, verdict is None
         template = self._templates.get(key) or self._templates.setdefault(key, Template.of(key, info, now_s))
         template.verdict = verdict
         template.sample = info  # an earlier pod's claims are deleted with that pod
@@ -313,7 +316,8 @@ class ForeignPods:
 
     def excludes(self, pod: PodInfo, template: Template) -> bool:
         """Return True if *pod* conflicts with any pod of *template* by required anti-affinity or by a host port."""
-        others = template.pods.values() if template.pods and pod.affinity_terms.required_anti else (template.sample,)
+        by_labels = {it.label_set: it for it in template.pods.values()} if pod.affinity_terms.required_anti else {}
+        others = by_labels.values() or (template.sample,)
         return any(exclude_each_other(self._cluster, pod, each) for each in others)
 
     def unseen_on(self, row: int) -> list[PodInfo]:
@@ -340,11 +344,18 @@ class ForeignPods:
 
 
 def _needs_of(pod: PodInfo) -> bytes:
-    """Return a key that is equal for pods with the same requests, node constraints, conflicts and device claims."""
+    """Return a key that is equal for pods that fit on the same nodes, apart from their labels and volumes."""
     spec = pod.pod.spec
-    namespace = pod.pod.metadata.namespace if spec.resource_claims or pod.affinity_terms.required_anti else ""
-    needs = pod.asked, spec.node_selector, spec.tolerations, spec.affinity, pod.host_ports, spec.resource_claims
-    return msgspec.json.encode((spec.scheduler_name, namespace, needs))
+    rules = _rules_of(pod)
+    needs = spec.scheduler_name, pod.asked, spec.node_selector, spec.tolerations, spec.affinity
+    return msgspec.json.encode((needs, rules, any(rules) and pod.pod.metadata.namespace))
+
+
+def _rules_of(pod: PodInfo) -> tuple[object, ...]:
+    spec = pod.pod.spec
+    spread = [each for each in spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule"]
+    has_terms = bool(pod.affinity_terms.required or pod.affinity_terms.required_anti)
+    return bool(pod.volumes), pod.host_ports, spec.resource_claims, spread, has_terms
 
 
 def _newest(templates: Iterable[Template]) -> list[Template]:

@@ -6,55 +6,108 @@ pods, plus the two largest pods, exceeds what the node has left. For example, 20
 of 32 CPUs. Each node counts with 22 pods, or 5.5 CPUs, and is not contested. If the pods may use only 20 of the nodes,
 those are contested.
 
+Schedulers prefer the emptiest nodes, so only those slots count that leave a node as empty as Berth's pod needs its own.
+Slots do not show where a pod's volumes, devices or inter-pod rules allow it. The built-in filters check such a pod on
+the node, and if the pod is unschedulable elsewhere, it counts in full.
+
 A scheduler that *packs* fills one node after the other, which shows in its recent bindings. A node then counts with all
 pods for which the fuller nodes have no slots.
 """
 
-from collections import Counter
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from heapq import nlargest
 from typing import Final
 
 import numpy as np
 
-from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.table.slots import matches_node_constraints, slots_on_nodes
+from berth.core.framework.must_wait import MustWait
+from berth.core.framework.profile import Profile
+from berth.core.framework.traits import Checks
 from berth.core.plugins.helpers.node_selection import allowed_rows
 from berth.core.plugins.taint_toleration import has_untolerated_taint
+from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.foreign_pods import ForeignPods, Template, needs_devices
-from berth.core.search.nodes.single_node_check import amounts_of, free_on, lacks
+from berth.core.search.nodes.single_node_check import amounts_of, free_on, lacks, run_on_node
 
 _UNEVENNESS: Final = 2  # other scores and topology spread may give a node this many times its share
 _LEAST_EVIDENCE: Final = 32  # bindings; fewer can end up on full nodes by chance
+_MOST_FILTERED: Final = 32  # templates for one of our pods; each takes some tenths of a millisecond
+FILTERING_S: Final = 0.02  # the same limit as a time, because a search for devices takes longer
 
 
 class NodeContest:
-    """Compares one assumed pod of Berth with the foreign pods. An instance is valid until the cluster changes."""
+    """Compares one assumed pod of Berth with the foreign pods. An instance is valid until the cluster changes.
 
-    def __init__(self, cluster: Cluster, foreign: ForeignPods, pod: PodInfo, row: int) -> None:
-        self._cluster = cluster
-        self._table = cluster.table
+    *fitting* caches the results of the filters of *profile* between the instances for one pod.
+    """
+
+    def __init__(
+        self,
+        core: CoreState,
+        foreign: ForeignPods,
+        pod: PodInfo,
+        row: int,
+        profile: Profile,
+        fitting: dict[Template, bool],
+    ) -> None:
+        self._cluster = core.cluster
+        self._table = core.cluster.table
+        self._stopwatch = core.observer.stopwatch
         self._foreign = foreign
         self._pod = pod
         self._row = row
+        self._profile = profile
+        self._fitting = fitting
         self._left = free_on(self._table, row)
         self._visible = free_on(self._table, row, without=foreign.unseen_on(row))  # what other schedulers see as free
         self._is_allowed: dict[bytes, bool] = {}  # by `Template.constraints`
-        self._slots: dict[Hashable, tuple[int, int, int | None]] = {}  # by `Template.size_class`
+        self._slots: dict[bytes, tuple[int, int, int | None]] = {}  # by `Template.size_class`
 
-    def rivals(self, may_take_node: Callable[[Template], bool]) -> list[Template]:
-        """Return the foreign pods, pending or expected soon, that compete with Berth's pod.
+    def rivals(self, may_be_binding: Callable[[Template], bool], *, was_open: bool) -> list[Template]:
+        """Return the foreign pods, pending or expected soon, that compete with Berth's pod, and pass the caller's test.
 
         For example, a node has 4 free CPUs, and Berth assumes a pod of 2. One foreign pod of 2 CPUs does not compete,
         because both fit. Two such pods do. A pod of 5 CPUs does not, because it does not fit in its own scheduler's
-        view either. *may_take_node* is the caller's own test, which is costly and so runs only on a contested node.
+        view either. *was_open* means that other schedulers see nothing reserved on the node. Their unschedulable pods
+        that have had time to take the node, and have not, are then omitted.
         """
-        pending = [each for each in self._foreign.waiting() if self._may_use_node(each)]
-        pending = list(filter(may_take_node, pending)) if self._is_contested(pending) else []
-        expected = (each for each in self._foreign.expected() if lacks(self._cluster, self._left, each.sample))
-        rivals = [each for each in expected if self._may_use_node(each) and may_take_node(each)]
-        return rivals + pending if self._is_contested(pending) else rivals
+        foreign = self._foreign
+        waiting = (each for each in foreign.waiting() if not (was_open and foreign.has_left_unused(each, self._row)))
+        pending = list(filter(self._may_use_node, waiting))
+        expected = [
+            it for it in foreign.expected() if lacks(self._cluster, self._left, it.sample) and self._may_use_node(it)
+        ]
+        found = expected + pending if self._is_contested(pending) else expected
+        found = self._filtered(list(filter(may_be_binding, found)))
+        is_contested = self._is_contested([each for each in found if each.pods])
+        return [each for each in found if is_contested or not each.pods]
+
+    def _filtered(self, templates: list[Template]) -> list[Template]:
+        """Omit the *templates* that the built-in filters reject. Those that would take too long to check stay."""
+        unknown = [
+            each
+            for each in templates
+            if each not in self._fitting and (each.has_rules or needs_devices(self._cluster, each.sample))
+        ][: _MOST_FILTERED - len(self._fitting)]
+        if unknown:
+            # The resources are checked already. The devices reserved for our pod look free to other schedulers.
+            ignored = (
+                (Checks.RESOURCES, Checks.DEVICES) if needs_devices(self._cluster, self._pod) else (Checks.RESOURCES,)
+            )
+            traits = self._profile.traits.items()
+            skipped = {name for name, each in traits if each.is_users or each.quotas or each.checks in ignored}
+            end_s = self._stopwatch() + FILTERING_S
+            with self._cluster.suppose(without=self._foreign.unseen_on(self._row)):
+                for each in unknown:
+                    self._fitting[each] = True
+                    if not each.sample.is_large and self._stopwatch() < end_s:
+                        with suppress(MustWait):  # the search for devices would take too long
+                            status = run_on_node(self._cluster, self._profile, skipped, each.sample, self._row)
+                            self._fitting[each] = status.ok
+        return [each for each in templates if self._fitting.get(each, True)]
 
     def _may_use_node(self, template: Template) -> bool:
         if template.constraints not in self._is_allowed:
@@ -68,13 +121,10 @@ class NodeContest:
         num_pending = sum(len(each.pods) for each in templates)
         for name in amounts_of(self._pod.asked).keys() & self._left.keys():
             left = max(0, self._left[name])
-            totals = Counter[Hashable]()
-            for each in templates:
-                totals[each.size_class] += len(each.pods) * each.amounts.get(name, 0)
-            if totals.total() <= left:
+            totals = [len(each.pods) * each.amounts.get(name, 0) for each in templates]
+            if sum(totals) <= left:
                 continue
-            samples = {each.size_class: each for each in templates}
-            spread = sum(total * self._share(samples[key], num_pending) for key, total in totals.items())
+            spread = sum(total * self._share(each, num_pending) for each, total in zip(templates, totals, strict=True))
             sizes = (each.amounts.get(name, 0) for each in templates for _ in range(min(len(each.pods), 2)))
             if spread + sum(nlargest(2, sizes)) > left:
                 return True
@@ -82,13 +132,13 @@ class NodeContest:
 
     def _share(self, template: Template, num_pending: int) -> float:
         """Return which part of the pods of *template* the node may get, if *num_pending* pods may use the node."""
-        if needs_devices(self._cluster, template.sample):  # slots do not show which nodes have the devices
+        if (template.has_rules and template.verdict is not None) or needs_devices(self._cluster, template.sample):
             return 1.0
         if template.size_class not in self._slots:
             self._slots[template.size_class] = self._count_slots(template)
         here, everywhere, filled_first = self._slots[template.size_class]
         packed = 0.0 if filled_first is None else 1 - filled_first / num_pending
-        return min(1.0, max(packed, _UNEVENNESS * here / max(here, everywhere)))
+        return min(1.0, max(packed, _UNEVENNESS * here / max(1, everywhere)))
 
     def _count_slots(self, template: Template) -> tuple[int, int, int | None]:
         """Return the slots on this node, on all allowed nodes, and on the fuller nodes if the scheduler packs."""
@@ -98,12 +148,22 @@ class NodeContest:
         rows = table.live_rows()
         is_tainted = table.taints.mask(lambda taints: has_untolerated_taint(pod.tolerations, taints, True), rows)
         rows = rows[allowed_rows(table, pod, rows) & ~is_tainted & ~table.unschedulable[rows]]
-        slots = slots_on_nodes(table, rows, amounts)
-        here = min(self._visible[name] // amount for name, amount in amounts.items())
+        rows = rows[rows != self._row]
+        columns = {
+            name: table.allocatable[i] for name in self._pod.asked if (i := table.resource_index(name)) is not None
+        }
+        like_ours = {
+            name: (column[rows] * (self._pod.asked[name] / column[self._row])).astype(np.int64)
+            for name, column in columns.items()
+            if column[self._row]
+        }
+        slots = slots_on_nodes(table, rows, amounts, taken=like_ours)
+        here = max(0, min(self._left[name] // amount for name, amount in amounts.items()))
+        everywhere = here + int(slots.sum())
         recent = np.array(self._foreign.recent_rows(template.scheduler_name), dtype=np.intp)
-        chosen = slots_on_nodes(table, recent[np.isin(recent, rows)], amounts)
+        chosen = slots[np.searchsorted(rows, recent[np.isin(recent, rows)])]
         if len(chosen) < _LEAST_EVIDENCE or np.median(chosen) >= slots.mean() / 2:  # it does not prefer full nodes
-            return here, int(slots.sum()), None
+            return here, everywhere, None
         assumed = filter(None, map(self._cluster.placed, self._cluster.assumed_uids))
         looks_emptier = np.isin(rows, [row for each in assumed if (row := table.row_of(each.node_name)) is not None])
-        return here, int(slots.sum()), int(slots[(slots < here) & ~looks_emptier].sum())
+        return here, everywhere, int(slots[(slots < here) & ~looks_emptier].sum())

@@ -51,9 +51,7 @@ class OtherSchedulers:
         ledger = DeviceLedger(shares_hold_counters=core.features.behaviours.dra_shares_hold_counters)
         self._device_competitors = DeviceCompetitors(core, self._foreign, lag, self._backlogs, ledger)
         self.waits = WaitReports(core)
-        self.binding_wait = BindingWait(
-            core, self._foreign, self.placeholders, lag, self._device_competitors, self.waits
-        )
+        self.binding_wait = BindingWait(core, self._foreign, self.placeholders, lag, self.waits)
         self._bindings = ForeignBindings(
             core, self._foreign, self._backlogs, self._device_competitors, self.binding_wait.on_foreign_pod
         )
