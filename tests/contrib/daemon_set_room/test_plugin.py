@@ -232,6 +232,13 @@ def test_a_node_that_lacks_the_pod_makes_its_daemon_set_overdue_without_any_atte
     assert new_node_keeps_room(world, "n2") == is_kept
 
 
+def test_an_old_node_that_lacks_the_pod_does_not_make_a_healthy_daemon_set_overdue():
+    old = node(metadata={"creation_timestamp": rfc3339_at(DEFAULT_NOW_S - DAY_S)})
+    world = world_of(a_daemon_set(), node("n0"), a_daemon_pod("n0"), old)
+    world.advance(2 * KEEP_S)
+    assert new_node_keeps_room(world, "n2")
+
+
 @pytest.mark.parametrize("is_broken", [False, True], ids=["no pod is missing", "a DaemonSet is overdue"])
 def test_the_plugin_is_not_called_for_pods_while_no_node_keeps_room(is_broken, monkeypatch):
     world = world_of(a_daemon_set(), node(), *([] if is_broken else [a_daemon_pod("n1")]))

@@ -9,8 +9,9 @@ A DaemonSet's pod may never come, for example because a ResourceQuota rejects it
 - An *overdue* DaemonSet gets no room until one of its pods arrives. For example, a DaemonSet lacks its service account.
   The node that joins at 12:00 waits until 12:02, and the node that joins at 12:05 does not wait.
 
-A DaemonSet is overdue once a node has lacked its pod for as long as a wait. A node on which the pod does not fit counts
-only if no node has such a pod. Otherwise one full node would cost a healthy DaemonSet its room on all new ones.
+A DaemonSet is overdue once a node has waited in vain although the pod would fit, or once a node has lacked the pod for
+as long as a wait while no node has one. Otherwise one full or old node would cost a healthy DaemonSet its room on all
+new ones.
 
 The successor of a pod that has stayed on its node gets a wait outside these limits; see `handovers`.
 """
@@ -78,11 +79,12 @@ class Waits(NamedTuple):
         is_missing = seen.is_missing
         due_s = np.where(is_missing, np.minimum(moved.of_matrix(self.due_s, math.inf), new_end_s), math.inf)
         is_overdue = moved.of_daemons(self.is_overdue, 0.0) > 0
+        ends_s = self._ends_s(seen, moved, before, now_s, new_end_s)
         has_become_due = (self.seen_at_s < due_s) & (due_s <= now_s)
         for row in np.flatnonzero(has_become_due.any(axis=1)).tolist():
-            is_overdue[row] |= (has_become_due[row] & fits(row)).any() or not (seen.states[row] >= 0).any()
+            has_waited = has_become_due[row] & (ends_s[row] != _UNUSED)
+            is_overdue[row] |= (has_waited & fits(row)).any() or not (seen.states[row] >= 0).any()
         is_overdue &= ~(seen.is_present & (before < 0)).any(axis=1)
-        ends_s = self._ends_s(seen, moved, before, now_s, new_end_s)
         handovers = self.handovers.after_seeing(seen, requests, now_s, keep_for_s, new_end_s)
         both_ends_s = np.where(is_missing, [np.where(is_overdue[:, np.newaxis], 0.0, ends_s), handovers.ends_s], 0.0)
         last_ends_s = both_ends_s.max(axis=0)
