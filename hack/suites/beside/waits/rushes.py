@@ -44,7 +44,7 @@ def daemonsets(arena: Arena) -> Observation:
     arena.add(fresh)
     arena.start_controllers()
     arena.start_schedulers()
-    num_tasks = fresh.num_nodes * fresh.cpus
+    num_tasks = 2 * fresh.num_nodes * fresh.cpus  # with spares, because the Job replaces lost tasks only after a delay
     agent = a_pod(f"{FOREIGN}agent", cpu="500m", priorityClassName="system-node-critical", **selector)
     task = a_pod(f"{OWN}task", cpu="1", **arena.ours, **selector)
     arena.create([a_workload("DaemonSet", agent), a_workload("Job", task, parallelism=num_tasks, backoffLimit=1000)])
