@@ -257,6 +257,11 @@ def test_the_last_resources_of_a_node_are_protected_before_the_binding_while_for
     assert (world.run(0.45).node_of("own"), world.kept()) == ("n2", [])
 
 
+def test_a_pod_that_may_come_counts_in_addition_to_the_pending_ones():
+    world = after_foreign_binding(2).add(theirs("pending", is_tried=False), a_pod("own", cpu="1")).run()
+    assert (world.kept(), world.node_of("own")) == (["n2"], "")
+
+
 @pytest.mark.parametrize(("cpus", "quiet_s"), [(2, 0), (1, 31)], ids=["both would fit", "none has come for a while"])
 def test_no_placeholder_is_created_against_a_pod_that_may_come_if(cpus, quiet_s):
     assert after_foreign_binding(cpus).run(quiet_s).add(a_pod("own", cpu="1")).run().writes == [BindPod]

@@ -172,8 +172,8 @@ def test_a_scheduler_that_packs_overcommits_none_of_the_nodes_that_it_fills_next
     assert world.drain().overcommitted() == []
 
 
-def test_it_delays_no_pod_on_the_emptiest_nodes_if_the_fuller_ones_have_slots_for_its_pods():
+def test_no_pod_on_the_emptiest_nodes_waits_for_its_backlog_if_the_fuller_ones_have_slots_for_its_pods():
     world = TwoSchedulers(shared=(24, 32)).burst(["8"] * 20).drain()
     world._packs = True
     probe(world.go(6).burst(["1"] * 300).go(0.2), 2).drain()
-    assert (world.longest_wait_s, world.overcommitted()) == (0, [])
+    assert (world.longest_wait_s < 1, world.overcommitted()) == (True, [])

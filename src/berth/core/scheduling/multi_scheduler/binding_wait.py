@@ -50,7 +50,7 @@ from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import (
     ForeignSchedulerLag,
     pause_after,
 )
-from berth.core.scheduling.multi_scheduler.node_contest import NodeContest
+from berth.core.scheduling.multi_scheduler.node_contest import Fitting, NodeContest
 from berth.core.scheduling.multi_scheduler.placeholders import PlaceholderReason, Placeholders
 from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 from berth.core.scheduling.waiting.wait_report import WaitReports
@@ -74,7 +74,6 @@ class _Waiter(msgspec.Struct, eq=False):
         results_before: `ForeignSchedulerLag.num_results` at the start of the wait.
         num_pending: the foreign pods that were pending then.
         newcomers: other schedulers' pods that were bound or nominated to the pod's node since the last check.
-        fitting: cached filter results of foreign pods on that node, for `NodeContest`.
         nominated_s: when the pod stopped letting the other scheduler go first, and was nominated. Infinity until then.
     """
 
@@ -86,7 +85,7 @@ class _Waiter(msgspec.Struct, eq=False):
     results_before: Counter[str]
     num_pending: int
     newcomers: list[PodInfo] = []
-    fitting: dict[Template, bool] = {}
+    fitting: Fitting = {}
     nominated_s: float = math.inf
 
 
@@ -229,8 +228,8 @@ class BindingWait:
             is_behind = self._tasks.now_s < self._behind_until_s(rival, waiter, decided_by_s)
             return is_behind or not self._lag.has_lag_elapsed(decided_by_s)
 
-        contest = NodeContest(self._core, self._foreign, pod, row, waiter.profile, waiter.fitting)
-        return contest.rivals(may_be_binding, was_open=self._is_open(waiter))
+        contest = NodeContest(self._core, self._foreign, pod, row, waiter.profile)
+        return contest.rivals(may_be_binding, waiter.fitting, was_open=self._is_open(waiter))
 
     def _behind_until_s(self, rival: Template, waiter: _Waiter, decided_by_s: float) -> float:
         """Return until when the pod of *waiter* must wait for a backlog that may hide a binding of *rival*.

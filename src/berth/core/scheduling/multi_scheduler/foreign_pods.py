@@ -99,14 +99,13 @@ class ForeignPods:
         self._template_of: dict[PodUid, Template] = {}
         self._arrivals_s: dict[PodUid, float] = {}  # when Berth first saw each pod
         self._expected: dict[bytes, Template] = {}  # by `_needs_of`, the newest last
-        self._expected_until_s = 0.0
         self._last_active_s: dict[str, float] = {}  # by scheduler name: its last sign of life
-        self._recent_rows: dict[str, deque[int]] = {}  # by scheduler name: the nodes of its current run of bindings
+        self.recent_rows: dict[str, deque[int]] = {}  # by scheduler name: the nodes of its current run of bindings
         self._freed_s: dict[int | None, float] = {}  # by row: the last change that may let a further pod in
         self._priorities: dict[str, int] = {}  # by the name of each PriorityClass seen on foreign pods
 
     def __bool__(self) -> bool:
-        return bool(self._templates) or self._tasks.now_s < self._expected_until_s
+        return bool(self._templates or (self._expected and self.expected()))
 
     def is_foreign(self, pod: Pod) -> bool:
         return pod.spec.scheduler_name not in self._core.profiles.by_name and not isinstance(pod, VirtualPod)
@@ -156,9 +155,9 @@ class ForeignPods:
         """Record that another scheduler has bound *pod*, which shows that identical pods are schedulable too."""
         name = pod.spec.scheduler_name
         if (row := self._table.row_of(pod.spec.node_name)) is not None:
-            if name not in self._recent_rows or self._tasks.now_s > self._last_active_s[name] + OPEN_S:
-                self._recent_rows[name] = deque(maxlen=_MOST_RECENT)
-            self._recent_rows[name].append(row)
+            if name not in self.recent_rows or self._tasks.now_s > self._last_active_s[name] + OPEN_S:
+                self.recent_rows[name] = deque(maxlen=_MOST_RECENT)
+            self.recent_rows[name].append(row)
         self.mark_active(name)
         if template := self._template_of.get(pod.uid):
             self._lag.record_decision(name, self._arrivals_s[pod.uid])
@@ -171,11 +170,9 @@ class ForeignPods:
             self._expect(pod.on(""))
 
     def _expect(self, sample: PodInfo) -> None:
-        now_s = self._tasks.now_s
         key = _needs_of(sample)
         self._expected.pop(key, None)
-        self._expected[key] = Template.of(key, sample, now_s)
-        self._expected_until_s = now_s + _EXPECTED_S
+        self._expected[key] = Template.of(key, sample, self._tasks.now_s)
         if len(self._expected) > _MOST_EXPECTED:
             del self._expected[next(iter(self._expected))]
 
@@ -205,9 +202,6 @@ class ForeignPods:
 
     def freed_s(self, node_name: str) -> float:
         return self._freed_s.get(self._table.row_of(node_name), 0.0)
-
-    def recent_rows(self, scheduler_name: str) -> Sequence[int]:
-        return self._recent_rows.get(scheduler_name, ())
 
     def recently_active(self) -> set[str]:
         """Return the names of the other schedulers that showed activity, such as a binding, in the last 10 minutes."""
@@ -252,10 +246,7 @@ class ForeignPods:
         return _newest(each for each in self.waiting() if each.sample.priority < priority)
 
     def could_replace(self, templates: Iterable[Template], ending: PodInfo) -> bool:
-        """Return True if a pending pod of another scheduler could fit on a node once the pod *ending* has left it.
-
-        *templates* has the pending pods to check.
-        """
+        """Return True if a foreign pod of the *templates* could fit on a node once the pod *ending* has left it."""
         row = self._table.row_of(ending.pod.spec.node_name)
         if row is None:
             return False

@@ -6,15 +6,16 @@ pods, plus the two largest pods, exceeds what the node has left. For example, 20
 of 32 CPUs. Each node counts with 22 pods, or 5.5 CPUs, and is not contested. If the pods may use only 20 of the nodes,
 those are contested.
 
-Schedulers prefer the emptiest nodes, so only those slots count that leave a node as empty as Berth's pod needs its own.
-Slots do not show where a pod's volumes, devices or inter-pod rules allow it. The built-in filters check such a pod on
-the node, and if the pod is unschedulable elsewhere, it counts in full.
+Schedulers prefer the emptiest node. So each node's slots are counted as if it ran a pod like Berth's, relative to its
+size. Slots do not show where a pod's volumes, devices or inter-pod rules allow it. The built-in filters check such a
+pod on the node, and if the pod is unschedulable elsewhere, it counts in full.
 
 A scheduler that *packs* fills one node after the other, which shows in its recent bindings. A node then counts with all
 pods for which the fuller nodes have no slots.
 """
 
-from collections.abc import Callable, Sequence
+import math
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from heapq import nlargest
 from typing import Final
@@ -37,22 +38,13 @@ _LEAST_EVIDENCE: Final = 32  # bindings; fewer can end up on full nodes by chanc
 _MOST_FILTERED: Final = 32  # templates for one of our pods; each takes some tenths of a millisecond
 FILTERING_S: Final = 0.02  # the same limit as a time, because a search for devices takes longer
 
+Fitting = dict[Template, bool]  # the filters' results for foreign pods on one node, which a wait reuses
+
 
 class NodeContest:
-    """Compares one assumed pod of Berth with the foreign pods. An instance is valid until the cluster changes.
+    """Compares one assumed pod of Berth with the foreign pods. An instance is valid until the cluster changes."""
 
-    *fitting* caches the results of the filters of *profile* between the instances for one pod.
-    """
-
-    def __init__(
-        self,
-        core: CoreState,
-        foreign: ForeignPods,
-        pod: PodInfo,
-        row: int,
-        profile: Profile,
-        fitting: dict[Template, bool],
-    ) -> None:
+    def __init__(self, core: CoreState, foreign: ForeignPods, pod: PodInfo, row: int, profile: Profile) -> None:
         self._cluster = core.cluster
         self._table = core.cluster.table
         self._stopwatch = core.observer.stopwatch
@@ -60,13 +52,12 @@ class NodeContest:
         self._pod = pod
         self._row = row
         self._profile = profile
-        self._fitting = fitting
         self._left = free_on(self._table, row)
         self._visible = free_on(self._table, row, without=foreign.unseen_on(row))  # what other schedulers see as free
         self._is_allowed: dict[bytes, bool] = {}  # by `Template.constraints`
         self._slots: dict[bytes, tuple[int, int, int | None]] = {}  # by `Template.size_class`
 
-    def rivals(self, may_be_binding: Callable[[Template], bool], *, was_open: bool) -> list[Template]:
+    def rivals(self, may_be_binding: Callable[[Template], bool], fitting: Fitting, *, was_open: bool) -> list[Template]:
         """Return the foreign pods, pending or expected soon, that compete with Berth's pod, and pass the caller's test.
 
         For example, a node has 4 free CPUs, and Berth assumes a pod of 2. One foreign pod of 2 CPUs does not compete,
@@ -77,58 +68,53 @@ class NodeContest:
         foreign = self._foreign
         waiting = (each for each in foreign.waiting() if not (was_open and foreign.has_left_unused(each, self._row)))
         pending = list(filter(self._may_use_node, waiting))
-        expected = [
-            it for it in foreign.expected() if lacks(self._cluster, self._left, it.sample) and self._may_use_node(it)
-        ]
-        found = expected + pending if self._is_contested(pending) else expected
-        found = self._filtered(list(filter(may_be_binding, found)))
-        is_contested = self._is_contested([each for each in found if each.pods])
+        left = self._left_beside(pending)
+        found = [it for it in foreign.expected() if lacks(self._cluster, left, it.sample) and self._may_use_node(it)]
+        found += pending if self._is_contested(pending, left) else []
+        found = self._filtered(list(filter(may_be_binding, found)), fitting)
+        pending = [each for each in found if each.pods]
+        is_contested = self._is_contested(pending, self._left_beside(pending))
         return [each for each in found if is_contested or not each.pods]
 
-    def _filtered(self, templates: list[Template]) -> list[Template]:
+    def _filtered(self, templates: list[Template], fitting: Fitting) -> list[Template]:
         """Omit the *templates* that the built-in filters reject. Those that would take too long to check stay."""
-        unknown = [
-            each
-            for each in templates
-            if each not in self._fitting and (each.has_rules or needs_devices(self._cluster, each.sample))
-        ][: _MOST_FILTERED - len(self._fitting)]
-        if unknown:
+        with_rules = (each for each in templates if each.has_rules or needs_devices(self._cluster, each.sample))
+        if unknown := [each for each in with_rules if each not in fitting][: _MOST_FILTERED - len(fitting)]:
             # The resources are checked already. The devices reserved for our pod look free to other schedulers.
-            ignored = (
-                (Checks.RESOURCES, Checks.DEVICES) if needs_devices(self._cluster, self._pod) else (Checks.RESOURCES,)
-            )
+            has_devices = needs_devices(self._cluster, self._pod)
+            ignored = (Checks.RESOURCES, Checks.DEVICES) if has_devices else (Checks.RESOURCES,)
             traits = self._profile.traits.items()
             skipped = {name for name, each in traits if each.is_users or each.quotas or each.checks in ignored}
             end_s = self._stopwatch() + FILTERING_S
             with self._cluster.suppose(without=self._foreign.unseen_on(self._row)):
                 for each in unknown:
-                    self._fitting[each] = True
+                    fitting[each] = True
                     if not each.sample.is_large and self._stopwatch() < end_s:
                         with suppress(MustWait):  # the search for devices would take too long
                             status = run_on_node(self._cluster, self._profile, skipped, each.sample, self._row)
-                            self._fitting[each] = status.ok
-        return [each for each in templates if self._fitting.get(each, True)]
+                            fitting[each] = status.ok
+        return [each for each in templates if fitting.get(each, True)]
 
     def _may_use_node(self, template: Template) -> bool:
         if template.constraints not in self._is_allowed:
             self._is_allowed[template.constraints] = matches_node_constraints(self._table, self._row, template.sample)
         return self._is_allowed[template.constraints] and self._foreign.requests_fit(self._visible, template)
 
-    def _is_contested(self, templates: Sequence[Template]) -> bool:
+    def _is_contested(self, templates: Sequence[Template], left: Mapping[str, int]) -> bool:
         """Return True if the pods of *templates* could conflict with ours by resources, anti-affinity or host ports."""
-        if any(self._foreign.excludes(self._pod, each) for each in templates):
-            return True
+        is_short = any(left.get(name, 0) < 0 for name in amounts_of(self._pod.asked))
+        return is_short or any(self._foreign.excludes(self._pod, each) for each in templates)
+
+    def _left_beside(self, templates: Sequence[Template]) -> dict[str, int]:
+        """Return what the node has left with our pod, and with as many of the pods of *templates* as it may get."""
         num_pending = sum(len(each.pods) for each in templates)
-        for name in amounts_of(self._pod.asked).keys() & self._left.keys():
-            left = max(0, self._left[name])
+        left = {name: max(0, amount) for name, amount in self._left.items()}
+        for name in amounts_of(self._pod.asked).keys() & left.keys():
             totals = [len(each.pods) * each.amounts.get(name, 0) for each in templates]
-            if sum(totals) <= left:
-                continue
-            spread = sum(total * self._share(each, num_pending) for each, total in zip(templates, totals, strict=True))
+            spread = sum(total * self._share(it, num_pending) for it, total in zip(templates, totals, strict=True))
             sizes = (each.amounts.get(name, 0) for each in templates for _ in range(min(len(each.pods), 2)))
-            if spread + sum(nlargest(2, sizes)) > left:
-                return True
-        return False
+            left[name] -= min(sum(totals), math.ceil(spread) + sum(nlargest(2, sizes)))
+        return left
 
     def _share(self, template: Template, num_pending: int) -> float:
         """Return which part of the pods of *template* the node may get, if *num_pending* pods may use the node."""
@@ -149,18 +135,14 @@ class NodeContest:
         is_tainted = table.taints.mask(lambda taints: has_untolerated_taint(pod.tolerations, taints, True), rows)
         rows = rows[allowed_rows(table, pod, rows) & ~is_tainted & ~table.unschedulable[rows]]
         rows = rows[rows != self._row]
-        columns = {
-            name: table.allocatable[i] for name in self._pod.asked if (i := table.resource_index(name)) is not None
-        }
-        like_ours = {
-            name: (column[rows] * (self._pod.asked[name] / column[self._row])).astype(np.int64)
-            for name, column in columns.items()
-            if column[self._row]
-        }
+        like_ours = {}  # on each node, the same part of its resources as our pod takes from this one
+        for name, amount in self._pod.asked.items():
+            if (index := table.resource_index(name)) is not None and (size := table.allocatable.item(index, self._row)):
+                like_ours[name] = (table.allocatable[index][rows] * (amount / size)).astype(np.int64)
         slots = slots_on_nodes(table, rows, amounts, taken=like_ours)
         here = max(0, min(self._left[name] // amount for name, amount in amounts.items()))
         everywhere = here + int(slots.sum())
-        recent = np.array(self._foreign.recent_rows(template.scheduler_name), dtype=np.intp)
+        recent = np.array(self._foreign.recent_rows.get(template.scheduler_name, ()), dtype=np.intp)
         chosen = slots[np.searchsorted(rows, recent[np.isin(recent, rows)])]
         if len(chosen) < _LEAST_EVIDENCE or np.median(chosen) >= slots.mean() / 2:  # it does not prefer full nodes
             return here, everywhere, None

@@ -103,11 +103,14 @@ class OtherSchedulers:
 
     def pod_deleted(self, pod: Pod) -> None:
         """Handle the deletion of a pending pod or a placeholder pod."""
+        self._pod_left(pod)
+        self.placeholders.deleted(pod)
+
+    def _pod_left(self, pod: Pod) -> None:
         self._foreign.remove(pod.uid)
         self._bindings.pod_left(pod)
         self._backlogs.pod_left(pod.uid)
         self._device_competitors.pod_left(pod.uid)
-        self.placeholders.deleted(pod)
 
     def on_resources_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
         if self._foreign:
@@ -138,10 +141,7 @@ class OtherSchedulers:
             self._foreign_pod_bound(pod)
         elif self._starved and (placed := self._cluster.placed(pod.uid)):
             self._starved.own_pod_bound(placed.info)
-        self._foreign.remove(pod.uid)
-        self._bindings.pod_left(pod)
-        self._backlogs.pod_left(pod.uid)
-        self._device_competitors.pod_left(pod.uid)
+        self._pod_left(pod)
         self.placeholders.pod_bound(pod.uid)
 
     def _foreign_pod_bound(self, pod: Pod) -> None:
