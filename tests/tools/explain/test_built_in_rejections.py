@@ -118,7 +118,7 @@ ALL_SCENES = SCENES | {
 
 def texts_in(node, place):
     """Yield the texts below a syntax *node*, with {} for each variable part, except those of errors and docstrings."""
-    is_error = isinstance(node, ast.Call) and ast.unparse(node.func) == "error"
+    is_error = isinstance(node, ast.Call) and ast.unparse(node.func) in ("error", "Watch")  # a watch's goes to the log
     if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
         place = f"{place.partition(':')[0]}:{node.name}"
     if is_error or isinstance(node, ast.Raise | ast.Expr) or any(fnmatch(place, each) for each in ELSEWHERE):
