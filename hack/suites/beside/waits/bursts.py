@@ -78,7 +78,8 @@ def packing(arena: Arena) -> Observation:
     balance = {"score": {"disabled": [{"name": "NodeResourcesBalancedAllocation"}]}}  # it would spread the pods again
     first = arena.start_schedulers(profiles=[{"schedulerName": THEIRS, "plugins": balance, "pluginConfig": [scoring]}])
     pods = [a_task(number, "500m") for number in range(1000)]
-    shortfall = probe_burst(arena, first, pods, _PROBES, _WHOLE_BURST_S)
+    kinds = {name: spec for name, spec in _PROBES.items() if name != "critical"}  # such a pod waits for no backlog
+    shortfall = probe_burst(arena, first, pods, kinds, _WHOLE_BURST_S)
     num_used = len({each.node for each in arena.lives(FOREIGN)})
     if num_used > 50:
         shortfall = f"kube-scheduler did not pack: it used {num_used} nodes"
