@@ -1,8 +1,8 @@
 """Berth beside other schedulers, compared with kube-scheduler in its place: `make beside`.
 
 It fails if Berth leaves a placeholder, if its metrics miss a waiting pod, or if a scene does not produce its backlog.
-Without --overload, it also fails if room or a device is given twice, except in the scene `bursts`, or if an uncontested
-pod waits far too long.
+Without --overload, it also fails if a CPU or a device is given twice, except in the scene `bursts`, or if an
+uncontested pod waits far too long.
 """
 
 import argparse

@@ -39,7 +39,7 @@ class MultiSchedulerStage(NamedTuple):
     faults: list[Faults]
 
     def count(self, cast: Cast, *faults: Faults) -> None:
-        """Keep the faults of a play, except those of the baseline, which is expected to give room twice."""
+        """Keep the faults of a play, except those of the baseline, which is expected to overcommit nodes."""
         if cast != BASELINE:
             self.faults.extend(faults)
 

@@ -136,7 +136,7 @@ class Arena:
             time.sleep(_PROBE_EVERY_S)
 
     def delete_own_pods(self) -> int:
-        """Delete the pods on Berth's side for good, and return the number of placeholders that Berth then leaves."""
+        """Delete the pods on Berth's side permanently, and return the number of placeholders that Berth then leaves."""
         if not self._cast.is_berth:
             return 0
         if "kube-controller-manager" in self.plane.pids:

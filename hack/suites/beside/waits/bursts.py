@@ -1,4 +1,4 @@
-"""Scenes in which kube-scheduler's rate limit gives it a backlog, in a cluster with plenty of room."""
+"""Scenes in which kube-scheduler's rate limit gives it a backlog, in a mostly empty cluster."""
 
 import itertools
 from collections.abc import Callable, Mapping, Sequence

@@ -9,7 +9,7 @@ from hack.suites.beside.waits.results import Observation, always_fitting, backlo
 from testkit.live.manifests import a_pod
 
 _BACKLOG_LIMIT_S = 60.0  # the longest backlog here takes 20 s
-_LAST_BINDINGS_S = 2.0  # for a pod that a rejection has made room for
+_LAST_BINDINGS_S = 2.0  # for a pod that fits after a rejection
 _NUM_OWN_PODS = 10
 
 

@@ -35,7 +35,7 @@ def campus(arena: Arena) -> Observation:
 
 
 def daemonsets(arena: Arena) -> Observation:
-    """Five new nodes become ready in turn. Berth's waiting tasks could fill each, but a DaemonSet needs room too.
+    """Five new nodes become ready in turn. Berth's waiting tasks could fill each, but a DaemonSet needs CPUs too.
 
     The waits run from the moment at which a task's node became ready.
     """
