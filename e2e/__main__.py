@@ -52,10 +52,11 @@ def run(options: argparse.Namespace, for_pytest: list[str], state: Path) -> int:
         shutil.rmtree(logs)
     logs.mkdir(parents=True)
     environment = build_nodes(options.k8s) if isolated else {}
-    environment |= {"STATE": str(state), "LOGS": str(logs), "IMAGE": options.image, "IMAGE_ARCHIVE": str(archive)}
+    environment |= {"STATE": str(state), "LOGS": str(logs), "IMAGE": options.image}
     base = image.DEBIAN if isolated else ""
     if scripts:
         image.build(options.image, "", base, archive, ["--quiet"])
+        environment["IMAGE_ARCHIVE"] = str(archive)  # also tells the scenarios that the cluster is not the user's
     if scripts and not (options.shell or options.manual) and earlier.is_in_history():
         earlier_archive = archive.with_stem("berth-earlier")
         earlier.build_image(base, earlier_archive)
