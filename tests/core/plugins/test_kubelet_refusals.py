@@ -2,12 +2,13 @@
 
 import pytest
 from msgspec.structs import replace
-from testkit.gpu_teams import CONFIG, job, queue
+from testkit.gpu_teams import CONFIG, job, queue, running
 from testkit.live.manifests import a_node
 from testkit.live.quotas import GPU
 from testkit.views import Views
-from testkit.worlds import ended
+from testkit.worlds import a_workload, ended
 
+from berth.api.json_objects import merge_patch
 from berth.core.cluster.kubelet_rejections import KubeletRejections
 from berth.core.scheduler import Scheduler
 from berth.core.scheduling.recording.journal import Journal
@@ -17,14 +18,14 @@ from berth.testing import an_object
 from berth.tools.configs.config_loading import registry_of
 
 
-def gpu_node(name):
+def gpu_node(name, gpus=8, nics=0):
     node = a_node(name)
-    node["status"]["allocatable"][GPU] = "8"
+    node["status"]["allocatable"] |= {GPU: str(gpus), "example.com/nic": str(nics)}
     return node
 
 
 class RefusingKubeletStage(Journal):
-    """The kubelet of the node `bad` refuses all pods while it *is_broken*."""
+    """The kubelet of the node `bad` refuses all pods with GPUs while it *is_broken*."""
 
     def __init__(self, monkeypatch):
         timing = pod_lifecycle.Timing(ready_after_s=1, job_takes_s=1e6)
@@ -37,7 +38,7 @@ class RefusingKubeletStage(Journal):
         in_phase = pod_lifecycle.in_phase
 
         def admit(pod, phase, now):
-            is_refused = self.is_broken and pod["spec"]["nodeName"] == "bad"
+            is_refused = self.is_broken and pod["spec"]["nodeName"] == "bad" and GPU in str(pod["spec"]["containers"])
             self.refused += is_refused
             return in_phase(pod, "Failed" if is_refused else phase, now)
 
@@ -50,6 +51,12 @@ class RefusingKubeletStage(Journal):
         for each in manifests:
             self.world.apply(each)
         self.world.run(seconds)
+
+    def restart_plugin(self, *, is_repaired):
+        """Take the GPUs of the node `bad` away for five seconds, and play until three seconds after their return."""
+        self.play(5, gpu_node("bad", gpus=0))
+        self.is_broken = not is_repaired
+        self.play(3, gpu_node("bad"))
 
     def running(self):
         return sorted(pod["spec"]["nodeName"] for pod in self.world.all("Pod") if pod["status"]["phase"] == "Running")
@@ -87,6 +94,51 @@ def test_a_repaired_node_gets_one_job_and_then_all(stage):
     stage.is_broken = False
     stage.play(125)
     assert len(stage.running()) == 6
+
+
+@pytest.mark.parametrize("pods", [1, 2], ids=["a pod", "a gang"])
+def test_a_job_starts_as_soon_as_the_device_plugin_is_back(stage, pods):
+    stage.play(40, job("a", "x", pods=pods))
+    assert stage.refused == 2 * pods
+    stage.restart_plugin(is_repaired=True)
+    assert stage.running() == ["bad"] * pods
+
+
+def test_a_plugin_in_a_crash_loop_costs_a_job_only_one_early_retry(stage):
+    stage.play(40, job("a", "x"))
+    for _ in range(25):
+        stage.restart_plugin(is_repaired=False)
+    assert stage.refused == 3
+    assert [each["status"].get("failed") for each in stage.world.all("Job")] == [3]
+
+
+def test_after_an_admitted_pod_the_next_return_ends_a_wait_again(stage):
+    for started, name in enumerate("xy", 1):
+        stage.is_broken = True
+        stage.play(40, job("a", name))
+        stage.restart_plugin(is_repaired=True)
+        assert len(stage.running()) == started
+
+
+def test_a_job_that_always_fails_keeps_no_other_pod_of_its_team_off_the_node(stage):
+    stage.play(40, merge_patch(job("a", "x", pods=2), {"spec": {"backoffLimit": 1000}}))
+    for _ in range(10):
+        stage.restart_plugin(is_repaired=False)
+    assert stage.refused == 6
+    database = a_workload("StatefulSet", "db", pod={"schedulerName": "volcano"})
+    stage.play(3, merge_patch(database, {"metadata": {"namespace": "a"}}))
+    assert stage.running() == ["bad"]
+    stage.is_broken = False
+    stage.play(3, job("a", "colleague"))
+    assert running(stage.world, "colleague")
+
+
+def test_the_members_of_a_gang_count_as_one_rejection(stage):
+    stage.play(1.5, job("a", "gang", pods=3))
+    assert stage.refused == 3
+    stage.is_broken = False
+    stage.play(3)
+    assert stage.running() == ["bad"] * 3
 
 
 def test_a_gang_leaves_the_node(stage):

@@ -6,11 +6,15 @@ cannot get a node excluded for another.
 
 The watch does not report why a pod was rejected, so the cause may be the pod's manifest. Two rejections within 15
 minutes therefore exclude the node only for the rejected jobs. If several jobs were rejected, the node is excluded for
-the whole category, unless half of the nodes with those devices already are.
+the whole category, unless half of the nodes with those devices already are. The members of a gang that were bound
+together count as one rejection.
 
 After a backoff, one job may probe the node. An admitted pod clears the record. Another rejection increases the backoff:
 30 s, 2 min, 8 min and so on, up to an hour. Previously rejected jobs wait 90 s longer than others, so that the probes
 do not use up the retries of a single Job.
+
+If a node offers a device again after it had none, its device plugin has returned, and the exclusion ends early. That
+happens only once until the kubelet admits a pod, because a plugin in a crash loop returns again and again.
 """
 
 import math
@@ -21,8 +25,9 @@ from typing import Final, NamedTuple
 import msgspec
 import numpy as np
 
-from berth.api.meta import PodKey
-from berth.api.quantity import QuantityError
+from berth.api.meta import PodKey, PodUid
+from berth.api.node import Node
+from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import is_extended
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
@@ -54,6 +59,8 @@ class _Record(msgspec.Struct):
     Attributes:
         jobs: the jobs whose pods were rejected.
         is_for_all: the exclusion also applies to the other jobs in the category.
+        counted_members: the gang members on the node that an earlier rejection already stands for.
+        is_return_used: the return of a device plugin has ended an exclusion, or prevented one.
         is_tried: a pod has been sent to probe the node since the last rejection.
         pause_s: the current backoff; 0 until the second rejection.
         others_until_s: when the exclusion ends for the other jobs; 0 if they may use the node.
@@ -63,6 +70,8 @@ class _Record(msgspec.Struct):
 
     jobs: tuple[str, ...] = ()
     is_for_all: bool = False
+    counted_members: frozenset[PodUid] = frozenset()
+    is_return_used: bool = False
     is_tried: bool = False
     pause_s: float = 0.0
     others_until_s: float = 0.0
@@ -91,6 +100,7 @@ class KubeletRejections:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._replayed: Mapping[PodKey, tuple[str, ...]] | None = None
+        self._bound_before_return: dict[str, frozenset[PodUid]] = {}  # by node name; see `node_updated`
         self.is_on = True
         self.records: dict[_PodCategory, dict[str, _Record]] = {}
         self.version = 0
@@ -144,15 +154,24 @@ class KubeletRejections:
         records = self.records.setdefault(category, {})
         job = self._job_of(pod)
         record = records.get(node_name)
+        if record and pod.uid in record.counted_members:
+            return
+        members = self._unadmitted_members(pod, node_name)
         self.version += 1
         if record is None or record.forgotten_at_s <= now_s:
-            records[node_name] = _Record((job,), forgotten_at_s=now_s + _REPEATED_WITHIN_S)
+            records[node_name] = _Record((job,), counted_members=members, forgotten_at_s=now_s + _REPEATED_WITHIN_S)
             self._trim()
             return
+        record.counted_members = members.union(filter(self._cluster.placed, record.counted_members))
         if job not in record.jobs:
             record.jobs = (*record.jobs, job)[-_MAX_JOBS:]
             num_excluded = sum(other.is_for_all for other in records.values())
             record.is_for_all |= num_excluded < max(1, self._count_nodes(category) // 2)
+        if pod.uid in self._bound_before_return.get(node_name, ()):
+            record.is_return_used = True
+            record.pause_s = record.pause_s or _INITIAL_BACKOFF_S
+            record.forgotten_at_s = max(record.forgotten_at_s, now_s + _FORGOTTEN_AFTER_S)
+            return
         if record.is_tried or not record.pause_s:
             record.pause_s = min(record.pause_s * _BACKOFF_FACTOR, _MAX_BACKOFF_S) or _INITIAL_BACKOFF_S
         record.is_tried = False
@@ -179,8 +198,40 @@ class KubeletRejections:
         """
         return node_name in self._records_of(pod) and self._forget(_category_of(pod), node_name).jobs_until_s > 0
 
+    def node_updated(self, old: Node, new: Node) -> list[str]:
+        """End the exclusions of a node that seems repaired, and return the affected namespaces.
+
+        An uncordon clears all rejections. The first return of a device plugin ends the exclusions for its device, but
+        keeps their backoffs. Nodes and pods have separate watches, so rejections from before the return may still
+        arrive. These must not exclude the node either.
+        """
+        name = new.metadata.name
+        if old.spec.unschedulable and not new.spec.unschedulable:
+            return self.forget_node(name)
+        if not (devices := _returned_devices(old, new)):
+            return []
+
+        def is_first_return(category: _PodCategory) -> bool:
+            record = self.records.get(category, {}).get(name)
+            return bool(category.devices & devices) and not (record and record.is_return_used)
+
+        earlier = self._bound_before_return.pop(name, ())
+        pods = self._unadmitted_pods(name)
+        if uids := frozenset(pod.uid for pod in pods if pod.uid in earlier or is_first_return(_category_of(pod))):
+            self._bound_before_return[name] = uids
+        namespaces = []
+        for category, records in self.records.items():
+            if (record := records.get(name)) and record.jobs_until_s and is_first_return(category):
+                record.is_return_used = True
+                record.others_until_s = 0.0
+                record.jobs_until_s = 0.0
+                self.version += 1
+                namespaces.append(category.namespace)
+        return namespaces
+
     def forget_node(self, name: str) -> list[str]:
         """Clear all rejections by a node's kubelet, and return the affected namespaces."""
+        self._bound_before_return.pop(name, None)
         categories = [category for category, records in self.records.items() if name in records]
         for category in categories:
             self._forget(category, name)
@@ -214,6 +265,18 @@ class KubeletRejections:
         group = self._cluster.group_of(pod.pod)
         return self._cluster.groups.root(group).job_key if group else pod.pod.metadata.controller_uid or pod.key
 
+    def _unadmitted_pods(self, node_name: str) -> list[PodInfo]:
+        row = self._cluster.table.row_of(node_name)
+        pods = () if row is None else self._cluster.table.pods(row).values()
+        return [pod for pod in pods if pod.pod.status.start_time is None]
+
+    def _unadmitted_members(self, pod: PodInfo, node_name: str) -> frozenset[PodUid]:
+        """Return the members of *pod*'s gang that still await the verdict of the same kubelet."""
+        if self._cluster.group_of(pod.pod) is None:
+            return frozenset()
+        job = self._job_of(pod)
+        return frozenset(each.uid for each in self._unadmitted_pods(node_name) if self._job_of(each) == job)
+
     def _count_nodes(self, category: _PodCategory) -> int:
         """Count the nodes that offer the extended resources that the pods of *category* request."""
         table = self._cluster.table
@@ -236,6 +299,14 @@ class KubeletRejections:
             counts = Counter(category.namespace for category, records in self.records.items() for _ in records)
             category = max(self.records, key=lambda each: counts[each.namespace])
             self._forget(category, next(iter(self.records[category])))
+
+
+def _returned_devices(old: Node, new: Node) -> set[str]:
+    """Return the extended resources that *new* offers, and of which *old* had none."""
+    before = old.status.allocatable
+    changed = {name: text for name, text in new.status.allocatable.items() if text != before.get(name)}
+    offered = (name for name, text in changed.items() if is_extended(name) and nano_value(text) > 0)
+    return {name for name in offered if nano_value(before.get(name, "0")) <= 0}
 
 
 def _category_of(pod: PodInfo) -> _PodCategory:

@@ -25,7 +25,7 @@ In addition to kube-scheduler's gates and backoff, these delays can postpone a j
 | eviction_delay, relocation_timer | a job that new nodes or ending pods may spare its evictions | a timeout |
 | preemption_backoff | a job that preempted pods but did not start | a timeout or, for some causes, a pod update |
 | evictions | a preemptor | the API server has answered the deletions of its victims |
-| kubelet_rejections | pods similar to two that a kubelet rejected | a backoff ends, or the kubelet admits such a pod |
+| kubelet_rejections | pods similar to two that a kubelet rejected | a timeout, an admitted pod, or a device's return |
 | futile_retries | a job whose periodic retry a check has ruled out | the next check, or another event |
 | retry_throttle | a job whose retry or message coincides with many others | the earlier ones are done |
 | sweep | a job that could start, but that no event has requeued | the sweep reaches it |

@@ -306,9 +306,8 @@ class EventHandlers:
         self._others.on_resources_freed(name)
         spent_s = self._now() - start_s
         if old is not None:
-            if old.spec.unschedulable and not new.spec.unschedulable:  # uncordoned, so presumably repaired
-                for namespace in self._kubelet_rejections.forget_node(name):
-                    self._node_opened(namespace, name)
+            for namespace in self._kubelet_rejections.node_updated(old, new):
+                self._node_opened(namespace, name)
             for event in detect_node_changes(old, new, self._core.features.gates):
                 wake_pods(self._core, event, old, new, spent_s=spent_s)
             return
