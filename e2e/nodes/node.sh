@@ -27,9 +27,13 @@ mount --make-rshared /
 containerd &>/var/log/containerd.log &
 touch /var/started
 
+protect-kernel true # only once: a second call would copy each setting onto itself, which empties it
+
 # kubelet fails until kubeadm has written its files, and is started again, as systemd would do.
 while sleep 1; do
   [ -f /var/lib/kubelet/config.yaml ] || continue
-  protect-kernel kubelet --config=/var/lib/kubelet/config.yaml --node-ip="$2" --kubeconfig=/etc/kubernetes/kubelet.conf \
-    --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf &>>/var/log/kubelet.log || echo "kubelet ended with $?"
+  kubelet --config=/var/lib/kubelet/config.yaml --node-ip="$2" --kubeconfig=/etc/kubernetes/kubelet.conf \
+    --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf &>>/var/log/kubelet.log &
+  echo $! >/run/kubelet.pid
+  wait $! || echo "kubelet ended with $?"
 done

@@ -4,7 +4,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from e2e.scenarios.cluster import SYSTEM, Object, get, name_of
+from e2e.scenarios.cluster import SYSTEM, Object, get, name_of, node_of
 from e2e.scenarios.installations import Installation
 
 INFO_LINE = re.compile(r"I\d{4} ")
@@ -39,6 +39,16 @@ class Warnings:
                     with file.open("wb") as output:
                         command = ["kubectl", f"--namespace={SYSTEM}", "logs", "--follow", name_of(pod)]
                         self._followers[file] = subprocess.Popen(command, stdout=output)
+
+    def follow_again(self, node: str) -> None:
+        """Copy the logs of the pods on *node* anew. Their streams pass through the kubelet, and end with it."""
+        prefixes = tuple(f"{name_of(pod)}." for pod in self._berth.pods() if node_of(pod) == node)
+        for file, process in list(self._followers.items()):
+            if file.name.startswith(prefixes):
+                process.terminate()
+                process.wait()
+                del self._followers[file]
+        self.follow()
 
     def ignore(self, *pod_names: str) -> None:
         """Leave out these pods for good. The log of a pod that was cut off may arrive only in a later scenario."""

@@ -18,6 +18,7 @@ from e2e.scenarios.cluster import (
     load_image,
     name_of,
     node_of,
+    only_on_created_cluster,
     until,
     workers,
 )
@@ -32,7 +33,7 @@ pytestmark = [
     pytest.mark.repeated,
     pytest.mark.only_with("absent"),
     pytest.mark.usefixtures("berth"),
-    pytest.mark.skipif("IMAGE_ARCHIVE" not in os.environ, reason="needs a cluster that make e2e has created"),
+    only_on_created_cluster,
 ]
 
 INSTALL = "operate/install.md"

@@ -75,8 +75,7 @@ class Workloads:
         The victim's priority is below the default, so ordinary pods of the cluster are safe.
         """
         node = cluster.workers()[0]
-        size = int(parse_quantity(node["status"]["allocatable"]["ephemeral-storage"])) * 3 // 5
-        large: Object = only_on(node) | {"containers": [container(resources={"requests": {"ephemeral-storage": size}})]}
+        large = share_of(node, percent=60)
         self.create("scheduling.k8s.io/v1", "PriorityClass", self.namespace, value=-1000)
         self.pod("victim", priorityClassName=self.namespace, **large)
         self.running("victim")
@@ -118,3 +117,9 @@ def container(**fields: object) -> Object:
 def only_on(node: Object) -> Object:
     """The part of a pod's spec that allows only *node*."""
     return {"nodeSelector": {cluster.HOSTNAME: node["metadata"]["labels"][cluster.HOSTNAME]}}
+
+
+def share_of(node: Object, percent: int) -> Object:
+    """The part of a pod's spec that requests a share of the disk of *node*, which other pods hardly request."""
+    size = int(parse_quantity(node["status"]["allocatable"]["ephemeral-storage"])) * percent // 100
+    return only_on(node) | {"containers": [container(resources={"requests": {"ephemeral-storage": size}})]}
