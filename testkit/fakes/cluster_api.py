@@ -128,6 +128,9 @@ class ClusterApi:
 
     # -- the client's side ----------------------------------------------------------------------------------------
 
+    def request_slots(self) -> int:
+        return 68
+
     async def request(
         self,
         method: str,

@@ -19,8 +19,8 @@ from berth.kube.errors import (
     TooManyRequestsError,
     TransportError,
 )
-from berth.kube.event_recorder import PILED_UP, QUEUE_LIMIT, SLOW_EVENTS_AT_ONCE, EventRecorder, cut_note, event_name
-from berth.kube.in_flight_limits import SLOW_AFTER_S
+from berth.kube.event_recorder import NEARLY_FULL, PILED_UP, QUEUE_LIMIT, EventRecorder, cut_note, event_name
+from berth.kube.request_limiter import SLOW_AFTER_S, SLOW_MESSAGES, Lane, RequestLimiter
 from berth.kube.transport import STRATEGIC_MERGE_PATCH
 
 EVENTS = "/apis/events.k8s.io/v1/namespaces/ns/events"
@@ -30,9 +30,13 @@ LOST = TransportError("cut", may_be_applied=True)
 
 @asynccontextmanager
 async def recording(
-    api: ScriptedApi, *, qps: float = -1, busy: Callable[[], bool] = lambda: False
+    api: ScriptedApi,
+    *,
+    qps: float = -1,
+    busy: Callable[[], bool] = lambda: False,
+    limiter: RequestLimiter | None = None,
 ) -> AsyncIterator[EventRecorder]:
-    recorder = EventRecorder(api, hostname="host", qps=qps, burst=1, clock=loop_clock(), busy=busy)
+    recorder = EventRecorder(api, hostname="host", qps=qps, burst=1, clock=loop_clock(), busy=busy, limiter=limiter)
     task = asyncio.create_task(recorder.run())
     await asyncio.sleep(0)
     try:
@@ -316,6 +320,25 @@ async def test_a_long_run_of_bindings_loses_no_event(stall_s: float) -> None:
 
 @pytest.mark.slow
 @in_virtual_time
+async def test_events_keep_up_with_bindings_that_compete_for_few_slots() -> None:
+    api = ScriptedApi(takes_s=0.1)
+    limiter = RequestLimiter(lambda: 48)
+
+    async def bind_one_after_the_other(first: int) -> None:
+        for number in range(first, first + 200):
+            async with limiter.call(f"/api/v1/namespaces/ns/pods/p{number}/binding", Lane.SCHEDULING) as call:
+                call.sent()
+                await asyncio.sleep(0.1)
+            fail_many(recorder, "ns", range(number, number + 1))
+
+    async with recording(api, busy=lambda: True, limiter=limiter) as recorder:
+        fail_many(recorder, "earlier", range(NEARLY_FULL))
+        await asyncio.gather(*(bind_one_after_the_other(200 * each) for each in range(MAX_BINDINGS)))
+    assert recorder.dropped == 0
+
+
+@pytest.mark.slow
+@in_virtual_time
 async def test_events_take_the_place_of_the_bindings_only_while_none_waits() -> None:
     urgent = False
     api = ScriptedApi(takes_s=0.1)
@@ -385,11 +408,11 @@ async def test_events_that_hang_delay_only_those_of_their_namespace(caplog: pyte
         fail_scheduling(recorder)
         await asyncio.sleep(0.1)
         assert api.sent[-1].path == EVENTS
-        assert api.most_in_flight <= SLOW_EVENTS_AT_ONCE + 1
+        assert api.most_in_flight <= SLOW_MESSAGES
         assert 0 < recorder.dropped < 100
         assert caplog.messages == ["events are dropped, 1 so far: too many wait for slow ones in the namespace slow"]
         await recorder.drain()
-    assert (len(recorder._gate), recorder._held_back) == (0, {})
+    assert (recorder._limiter.running, recorder._held_back) == (0, {})
 
 
 @pytest.mark.slow

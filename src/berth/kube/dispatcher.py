@@ -8,7 +8,6 @@ import asyncio
 import enum
 from collections.abc import Callable
 from functools import partial
-from typing import NamedTuple
 
 import msgspec
 
@@ -21,9 +20,9 @@ from berth.kube.errors import (
     TooManyRequestsError,
     TransportError,
 )
-from berth.kube.in_flight_limits import SLOW_AFTER_S, CallGate, GatedCall, do_nothing
-from berth.kube.post_binding import BindingMeta, BindOutcome, PostBinding
+from berth.kube.post_binding import BindingChecks, BindingMeta, BindOutcome, PostBinding
 from berth.kube.rate_limit import TokenBucket, Waited
+from berth.kube.request_limiter import SLOW_AFTER_S, Call, Lane, RequestLimiter, do_nothing
 from berth.kube.session import Api
 from berth.kube.status_patch import KnownStatus, StatusChange, apply_change, patch_body
 from berth.kube.transport import JSON, STRATEGIC_MERGE_PATCH, MaySend
@@ -33,9 +32,6 @@ _BACKOFF_FIRST_S = 0.01  # a conflict is usually over at once
 _BACKOFF_FACTOR = 5.0  # so that the few tries span a third of a second
 _BACKOFF_CAP_S = 5.0  # a safeguard; the tries end before it is reached
 _BACKOFF_JITTER = 0.1  # so that writes that failed together are not retried together
-_PATCHES_AT_ONCE = 16  # few, because they only inform users; slow patches are not counted
-_WRITES_AT_ONCE = 64  # as many as bindings, because scheduling waits for these writes too
-_BINDINGS_AT_ONCE = 64  # more than the scheduler starts in parallel, unless bindings are slow
 
 
 class PatchResult(enum.Enum):
@@ -83,21 +79,6 @@ class _PodWrites(msgspec.Struct, eq=False):
     binding: bool = False
 
 
-class BindingChecks(NamedTuple):
-    """The safety checks of one binding.
-
-    Attributes:
-        may_bind: each POST is held back while this returns False, also if it has already waited for its connection.
-        recheck_node: if this returns a message before a POST, the binding fails with that message as soon as no earlier
-            POST can be applied any more.
-        on_interruption: called if a POST gets no answer or a server error.
-    """
-
-    may_bind: Callable[[], bool]
-    recheck_node: Callable[[], str]
-    on_interruption: Callable[[], None]
-
-
 class Dispatcher:
     """Sends all writes of the scheduler, except events and leases."""
 
@@ -109,6 +90,7 @@ class Dispatcher:
         burst: int,
         clock: Clock = SYSTEM_CLOCK,
         waited: Waited = lambda _method, _seconds: None,
+        limiter: RequestLimiter | None = None,
     ) -> None:
         """Make a dispatcher for *session*.
 
@@ -118,16 +100,13 @@ class Dispatcher:
             burst: writes at once (`clientConnection.burst`).
             clock: for pacing, backoff and time stamps.
             waited: called with the seconds that *qps* held each write back.
+            limiter: pass one if others write through *session* too.
         """
         self._session = session
         self._clock = clock
         self._pace = TokenBucket(qps, burst, clock=clock, waited=waited)
-        self._gate = CallGate()
-        self._binding_gate = CallGate()
-        self._binding_slots = asyncio.Semaphore(_BINDINGS_AT_ONCE)
+        self._limiter = limiter or RequestLimiter()
         self._by_pod: dict[str, _PodWrites] = {}
-        self._patch_slots = asyncio.Semaphore(_PATCHES_AT_ONCE)
-        self._write_slots = asyncio.Semaphore(_WRITES_AT_ONCE)
 
     def set_rate(self, qps: float, burst: int) -> None:
         self._pace.set_rate(qps, burst)
@@ -174,20 +153,8 @@ class Dispatcher:
                     await asyncio.wait(slow)
             path = f"/api/v1/namespaces/{namespace}/pods/{name}"
             pod = BindingMeta(name, namespace, uid, annotations or None)
-            async with self._binding_gate.call(path + "/binding", self._binding_slots, step_aside) as call:
-                post = PostBinding(
-                    self._session,
-                    self._pace,
-                    self._clock,
-                    call,
-                    path,
-                    pod,
-                    node,
-                    checks.may_bind,
-                    checks.recheck_node,
-                    checks.on_interruption,
-                )
-                return await post.run()
+            async with self._limiter.call(path + "/binding", Lane.SCHEDULING, step_aside) as call:
+                return await PostBinding(self._session, self._pace, self._clock, call, path, pod, node, checks).run()
         finally:
             writes.binding = False
             if writes.task is None:
@@ -279,25 +246,23 @@ class Dispatcher:
             ApiError: the server rejected the request, or the last attempt failed too.
             TransportError: the last attempt did not reach the server either.
         """
-        async with self._gate.call(path, self._patch_slots if can_wait else self._write_slots, step_aside) as call:
-            return await self._write(call, method, path, body, content_type, can_wait=can_wait, may_send=may_send)
+        async with self._limiter.call(path, Lane.STATUS if can_wait else Lane.SCHEDULING, step_aside) as call:
+            return await self._write(call, method, path, body, content_type, may_send=may_send)
 
     async def _write(
         self,
-        call: GatedCall,
+        call: Call,
         method: str,
         path: str,
         body: bytes | None,
         content_type: str,
         *,
         retry_conflict: bool = False,
-        can_wait: bool = False,
         may_send: MaySend = None,
     ) -> bytes:
         """Send a write with retries, as `write` describes.
 
-        With *retry_conflict*, a 409 is retried too: for patches without a resourceVersion. With *can_wait*, other
-        writes go first if the rate limit is reached.
+        With *retry_conflict*, a 409 is retried too: for patches without a resourceVersion.
         """
         backoff = Backoff(
             initial_s=_BACKOFF_FIRST_S,
@@ -308,7 +273,7 @@ class Dispatcher:
         )
         tries = 1
         while True:
-            await self._pace.acquire(method, aside=call.is_aside or can_wait)
+            await self._pace.acquire(method, aside=call.yields_rate)
             call.sent()
             try:
                 return await self._session.request(method, path, body, content_type=content_type, may_send=may_send)
@@ -316,8 +281,7 @@ class Dispatcher:
                 if tries >= _MAX_TRIES or (isinstance(error, ConflictError) and not retry_conflict):
                     raise
                 tries += 1
-                call.slow()
-                await backoff.wait(error.retry_after_s)
+                await call.pause(backoff.wait(error.retry_after_s))
 
     # -- patches ------------------------------------------------------------------------------------------------
 
@@ -327,7 +291,7 @@ class Dispatcher:
 
     async def _send_patches(self, writes: _PodWrites) -> None:
         """Send the waiting patches of one pod until there are no more."""
-        async with self._gate.call(writes.path, self._write_slots if writes.urgent else self._patch_slots) as call:
+        async with self._limiter.call(writes.path, Lane.SCHEDULING if writes.urgent else Lane.STATUS) as call:
             writes.sending = True
             while (patch := writes.waiting) is not None:
                 writes.waiting = None
@@ -348,7 +312,7 @@ class Dispatcher:
         if not writes.binding:
             self._by_pod.pop(uid, None)
 
-    async def _send_patch(self, call: GatedCall, writes: _PodWrites, patch: _Patch) -> None:
+    async def _send_patch(self, call: Call, writes: _PodWrites, patch: _Patch) -> None:
         """Send one patch and settle its future."""
         now = second_time(self._clock.wall_ns())
         after = apply_change(patch.known, patch.change, now)
@@ -364,9 +328,7 @@ class Dispatcher:
         if not patch.done.done():
             patch.done.set_result(outcome)
 
-    async def _write_status(
-        self, call: GatedCall, writes: _PodWrites, patch: _Patch, after: KnownStatus
-    ) -> PatchOutcome:
+    async def _write_status(self, call: Call, writes: _PodWrites, patch: _Patch, after: KnownStatus) -> PatchOutcome:
         try:
             await self._write(
                 call,
@@ -375,7 +337,6 @@ class Dispatcher:
                 patch_body(patch.known, after),
                 STRATEGIC_MERGE_PATCH,
                 retry_conflict=True,
-                can_wait=not writes.urgent,
                 may_send=patch.change.may_send,
             )
         except NotFoundError as error:

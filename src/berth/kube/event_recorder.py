@@ -30,8 +30,8 @@ from berth.kube.errors import (
     TooManyRequestsError,
     TransportError,
 )
-from berth.kube.in_flight_limits import CallGate, do_nothing
 from berth.kube.rate_limit import TokenBucket
+from berth.kube.request_limiter import Lane, RequestLimiter, do_nothing
 from berth.kube.session import Api
 from berth.kube.transport import STRATEGIC_MERGE_PATCH
 
@@ -40,7 +40,6 @@ _LOG = logging.getLogger(__name__)
 QUEUE_LIMIT = 10_000  # mass preemption causes several thousand events within seconds
 PILED_UP = 2_000  # from this queue length on, events no longer yield to other writes
 NEARLY_FULL = 8_000  # from this queue length on, extra workers help even beside other writes
-SLOW_EVENTS_AT_ONCE = 16  # if the whole server is slow, more would delay the bindings
 NOTE_LIMIT_BYTES = 1024  # the API server's limit
 _NOTE_END = b" ..."
 _NAME_LIMIT = 253  # characters; the API server's limit
@@ -170,8 +169,8 @@ class EventRecorder:
         qps: float,
         burst: int,
         clock: Clock = SYSTEM_CLOCK,
-        workers: int = _WORKERS,
         busy: Callable[[], bool] = lambda: False,
+        limiter: RequestLimiter | None = None,
     ) -> None:
         """Make a recorder; nothing is posted until `run`.
 
@@ -181,8 +180,8 @@ class EventRecorder:
             qps: events per second in the long run, negative for no limit; events have a budget of their own.
             burst: events at once.
             clock: for pacing, retries, sweeps and time stamps.
-            workers: how many events may be under way at a time, without the extra workers.
             busy: True while more urgent writes wait. All workers but one then yield, unless events pile up.
+            limiter: pass one if others write through *session* too.
         """
         self.dropped = 0
         self.failed = 0
@@ -192,10 +191,8 @@ class EventRecorder:
         self._pace = TokenBucket(qps, burst, clock=clock)
         self._clock = clock
         self._next_warning_s = clock.monotonic()
-        self._workers = workers
         self._busy = busy
-        self._gate = CallGate(SLOW_EVENTS_AT_ONCE)
-        self._slots = asyncio.Semaphore(workers + _EXTRA_WORKERS)
+        self._limiter = limiter or RequestLimiter()
         self._extra_workers = 0
         self._yielding = asyncio.Lock()
         self._tasks: asyncio.TaskGroup | None = None
@@ -254,7 +251,7 @@ class EventRecorder:
         try:
             async with asyncio.TaskGroup() as tasks:
                 self._tasks = tasks
-                for number in range(self._workers):
+                for number in range(_WORKERS):
                     tasks.create_task(self._work(yields=number > 0))
                 tasks.create_task(self._sweep(_RESEND_S, self._resend_series))
                 tasks.create_task(self._sweep(_FINISH_S, self._finish_idle))
@@ -334,14 +331,14 @@ class EventRecorder:
         job = item if isinstance(item, _Job) else self._job_for(item)
         if job is None:
             return
-        if self._gate.is_crowded(path := _path(job.event)):
+        if self._limiter.is_crowded(path := _path(job.event), Lane.EVENTS):
             self._hold_back(job, path)
             return
         was_slow = await self._try(job, path, on_slow)
         while path in self._held_back:
             if was_slow or self._queue.full():
                 was_slow = await self._try(self._take_held_back(path), path, on_slow)
-            elif self._gate.is_crowded(path):
+            elif self._limiter.is_crowded(path, Lane.EVENTS):
                 return  # an event that still waits for its turn comes here later
             else:
                 self._queue.put_nowait(self._take_held_back(path))
@@ -407,10 +404,10 @@ class EventRecorder:
     async def _try(self, job: _Job, path: str, on_slow: Callable[[], None]) -> bool:
         """Write one event, and return True if that was slow. If it failed but may succeed later, queue it again."""
         job.tries += 1
-        call = self._gate.call(path, self._slots, on_slow)
+        await self._pace.acquire()  # first, so that events take no slots while they wait for their rate
+        call = self._limiter.call(path, Lane.EVENTS, on_slow)
         try:
             async with call:
-                await self._pace.acquire(aside=call.is_aside)
                 call.sent()
                 await self._write(job, path)
             if not call.is_aside:  # a slow server gets no more requests

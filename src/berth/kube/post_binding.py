@@ -15,6 +15,7 @@ Source: k8s pkg/scheduler/framework/plugins/defaultbinder/default_binder.go, ``B
 
 import enum
 from collections.abc import Callable
+from typing import NamedTuple
 
 import msgspec
 
@@ -28,8 +29,8 @@ from berth.kube.errors import (
     TooManyRequestsError,
     TransportError,
 )
-from berth.kube.in_flight_limits import GatedCall
 from berth.kube.rate_limit import TokenBucket
+from berth.kube.request_limiter import Call
 from berth.kube.session import WRITE_TIMEOUT_S, Api
 
 _MAX_POSTS = 5  # enough for a transient error; after that, the pod goes back to the queue
@@ -61,6 +62,21 @@ class BindOutcome(msgspec.Struct, frozen=True):
     error: KubeError | None = None
     node: str = ""
     posts: int = 1
+
+
+class BindingChecks(NamedTuple):
+    """The safety checks of one binding.
+
+    Attributes:
+        may_bind: each POST is held back while this returns False, also if it has already waited for its connection.
+        recheck_node: if this returns a message before a POST, the binding fails with that message as soon as no earlier
+            POST can be applied any more.
+        on_interruption: called if a POST gets no answer or a server error.
+    """
+
+    may_bind: Callable[[], bool]
+    recheck_node: Callable[[], str]
+    on_interruption: Callable[[], None]
 
 
 class UnsuitableNodeError(KubeError):
@@ -112,13 +128,11 @@ class PostBinding(msgspec.Struct):
     session: Api
     pace: TokenBucket
     clock: Clock
-    call: GatedCall
+    call: Call
     pod_path: str
     pod: BindingMeta
     node: str
-    may_bind: Callable[[], bool]
-    recheck_node: Callable[[], str]
-    on_interruption: Callable[[], None]
+    checks: BindingChecks
     posts: int = 0
     sent_s: float = 0.0  # when the last POST left, which can be long after it was handed to the session
     in_doubt_until_s: float | None = None  # until then, the server may still apply an earlier POST
@@ -129,7 +143,6 @@ class PostBinding(msgspec.Struct):
         return _BOUND if error is None else await self._retry(error)
 
     async def _retry(self, error: KubeError | None) -> BindOutcome:
-        self.call.slow()
         backoff = Backoff(initial_s=_BACKOFF_FIRST_S, cap_s=_BACKOFF_CAP_S, clock=self.clock)
         while error is not None:
             if isinstance(error, UnsuitableNodeError):
@@ -143,17 +156,16 @@ class PostBinding(msgspec.Struct):
                 return self._outcome(BindResult.FAILED, error)
             if self.posts >= _MAX_POSTS:
                 return self._outcome(BindResult.FAILED, error)
-            await backoff.wait(error.retry_after_s)
+            await self.call.pause(backoff.wait(error.retry_after_s))
             error = await self._post()
         return self._outcome(BindResult.BOUND)
 
     async def _post(self) -> KubeError | None:
         body = _encode(_Binding("v1", "Binding", self.pod, _Target("Node", self.node)))
-        await self.pace.acquire(aside=self.call.is_aside)
-        while not self.may_bind():
-            self.call.slow()  # a held binding must not take a slot from the pods that need no stale kind
-            await self.clock.sleep(_HOLD_S)
-        if message := self.recheck_node():
+        await self.pace.acquire(aside=self.call.yields_rate)
+        while not self.checks.may_bind():
+            await self.call.pause(self.clock.sleep(_HOLD_S))
+        if message := self.checks.recheck_node():
             return UnsuitableNodeError(message)
         self.call.sent()
         self.posts += 1
@@ -164,19 +176,19 @@ class PostBinding(msgspec.Struct):
             if _is_in_doubt(error):
                 self.in_doubt_until_s = self.sent_s + WRITE_TIMEOUT_S
             if isinstance(error, TransportError | ServerError):
-                self.on_interruption()
+                self.checks.on_interruption()
             return error
         return None
 
     def _check_departure(self) -> bool:
-        """Note the time and repeat the checks, because a request can wait long for its connection or its slot."""
+        """Note the time and repeat the checks, because a request can wait long for its connection."""
         self.sent_s = self.clock.monotonic()
-        return self.may_bind() and not self.recheck_node()
+        return self.checks.may_bind() and not self.checks.recheck_node()
 
     async def _give_up(self, error: KubeError, backoff: Backoff) -> BindOutcome:
         """Fail the binding with *error*, unless an earlier POST turns out to be applied."""
         if self.in_doubt_until_s is not None:
-            await self.clock.sleep(max(0.0, self.in_doubt_until_s - self.clock.monotonic()))
+            await self.call.pause(self.clock.sleep(max(0.0, self.in_doubt_until_s - self.clock.monotonic())))
             if (outcome := await self._read_outcome(error, backoff)) is not None:
                 return outcome
         return self._outcome(BindResult.FAILED, error)
@@ -184,6 +196,7 @@ class PostBinding(msgspec.Struct):
     async def _read_outcome(self, error: KubeError, backoff: Backoff) -> BindOutcome | None:
         """Read the outcome from the pod; None if it has no node yet. Retries until the server answers or refuses."""
         while True:
+            self.call.sent()
             try:
                 return self._outcome_in(_decode_pod(await self.session.request("GET", self.pod_path)), error)
             except NotFoundError:
@@ -191,9 +204,9 @@ class PostBinding(msgspec.Struct):
             except ForbiddenError as refused:  # a retry would not help; if the pod is bound, the next binding shows it
                 return self._outcome(BindResult.FAILED, refused)
             except KubeError as unread:
-                await backoff.wait(unread.retry_after_s)
+                await self.call.pause(backoff.wait(unread.retry_after_s))
             except msgspec.MsgspecError:
-                await backoff.wait()
+                await self.call.pause(backoff.wait())
 
     def _outcome_in(self, pod: _Pod, error: KubeError) -> BindOutcome | None:
         if pod.metadata.uid != self.pod.uid:

@@ -24,10 +24,10 @@ from berth.core.messages.instructions import (
     RecordEvent,
     Write,
 )
-from berth.kube.dispatcher import BindingChecks, Dispatcher, PatchOutcome, PatchResult
+from berth.kube.dispatcher import Dispatcher, PatchOutcome, PatchResult
 from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError, ServerError, TooManyRequestsError
 from berth.kube.event_recorder import EventRecorder
-from berth.kube.post_binding import BindResult, UnsuitableNodeError
+from berth.kube.post_binding import BindingChecks, BindResult, UnsuitableNodeError
 from berth.kube.status_patch import KnownStatus, StatusChange
 from berth.kube.transport import JSON, MERGE_PATCH, STRATEGIC_MERGE_PATCH
 
