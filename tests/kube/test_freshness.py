@@ -104,19 +104,14 @@ async def test_a_kind_that_falls_quiet_is_not_taken_for_frozen():
 
 
 @in_virtual_time
-async def test_a_watch_whose_regular_bookmarks_cease_is_replaced_once():
+async def test_a_watch_whose_bookmarks_are_irregular_is_not_taken_for_frozen():
     async with watched() as it:
-        it.api.notifies_progress = True
-        await asyncio.sleep(700)
         it.api.asked.clear()
-        while not it.api.asked:  # noqa: ASYNC110 - virtual time, until the next watch
+        for second in range(3600):
+            it.api.notifies_progress = second % 240 < 70
             await asyncio.sleep(1)
-        it.api.notifies_progress = False
-        it.api.asked.clear()
-        await asyncio.sleep(91)
-        assert it.api.asked.count(("GET", NODES)) == 1
-        await asyncio.sleep(3600)
-        assert it.api.asked.count(("GET", NODES)) == 1
+            assert it.reflector.is_fresh
+        assert set(it.api.asked) == {("WATCH", NODES)}
 
 
 @in_virtual_time

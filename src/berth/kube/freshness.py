@@ -37,13 +37,11 @@ class Freshness:
     Attributes:
         is_fresh: see the module.
         revision: the revision of a consistent read since the last interruption, or empty.
-        expects_bookmarks: True if the watch cache advances without events of this kind, so each watch gets bookmarks.
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self.is_fresh = False
         self.revision = ""
-        self.expects_bookmarks = False
         self._lacks_bookmarks = False  # True if a bookmark that was due for a proof did not come
         self._changed = changed
         self._may_resume = False  # True if a watch without a replay is proof enough
@@ -96,16 +94,11 @@ class Freshness:
         self._has_listed = True
         self._unproven_watches = 0
 
-    def note_bookmark(self, *, is_ahead: bool) -> None:
-        """Take note of a bookmark. *is_ahead* says that it is newer than the last event or bookmark."""
+    def note_bookmark(self) -> None:
         self._lacks_bookmarks = False
-        if self.is_fresh:  # otherwise our own read has advanced the watch cache
-            self.expects_bookmarks = is_ahead
 
     def note_watch_ended(self, *, has_missed_bookmark: bool) -> None:
         """Take note of a watch that has worked. *has_missed_bookmark* says that it ended or timed out without one."""
-        if has_missed_bookmark:
-            self.expects_bookmarks = False
         if not self.is_fresh:
             self._lacks_bookmarks |= has_missed_bookmark
             self._unproven_watches += 1

@@ -7,7 +7,9 @@ After an interruption, the copy is stale until it is proven fresh (see `berth.ku
 again after an outage of the session, because etcd may have been restored meanwhile. Versions can then repeat with other
 contents, so that list compares whole objects.
 
-A kind that is forbidden or absent does not count as stale, because waiting cannot help (see `berth.kube.refusal`).
+A kind that becomes forbidden or absent does not count as stale, because waiting cannot help, and the last copy is the
+best there is (see `berth.kube.refusal`). A kind without any copy is *missing*, unless it is absent, or optional and
+forbidden.
 
 Objects are decoded from the watch's bytes into a msgspec type. If an object cannot be decoded, it is reported and left
 out. If the handler raises, the error is reported. The store keeps the object even then.
@@ -60,8 +62,7 @@ from berth.kube.session import Api
 _LOG = logging.getLogger(__name__)
 
 PAGE_LIMIT = 500  # objects of the first page, as in client-go
-_BOOKMARK_EVERY_S = 60.0  # the server's interval, if `Freshness.expects_bookmarks`
-_LATE_S = 30.0  # a stream is frozen if a bookmark or its end is this late
+_LATE_S = 30.0  # a stream is frozen if its end is this late; silence proves nothing, because a kind may be quiet
 _REOPEN_S = 1.0  # a routine renewal that takes longer is an interruption
 _SETTLE_STEP_S = 0.1  # etcd serves new watchers at this interval
 _SETTLE_STEPS = 2  # two sleeps, so that the loop reads the stream in between even if the process has stalled
@@ -170,6 +171,7 @@ class Reflector[T: KubeObject]:
     Attributes:
         store: the last known object by (namespace, name); read it, never write to it.
         interruption_reason: why a list or watch last failed or ended early.
+        has_listed: True once the handler has received a whole list.
     """
 
     def __init__(
@@ -197,7 +199,7 @@ class Reflector[T: KubeObject]:
             on_problem: called with the name and the error of each failed list or watch. If not given, it is logged.
                 A server that fills its cache is no problem, unless that takes long. Neither is a single 410.
             on_recovery: called with the name of a list or watch that works again.
-            on_freshness: called at once when `is_fresh` or `is_stale` may have changed.
+            on_freshness: called at once when `is_fresh`, `is_stale` or `is_missing` may have changed.
             page_limit: the most objects of a list's first page.
         """
         self.store: dict[Key, T] = {}
@@ -218,7 +220,8 @@ class Reflector[T: KubeObject]:
         self._quick_backoff = Backoff(initial_s=_QUICK_FIRST_S, cap_s=_QUICK_CAP_S, clock=clock)
         self._was_gone = False  # True if the last error was a 410, and no watch has worked since
         self._resource_version = ""  # where to watch from; empty when a list is due
-        self._has_listed = False
+        self.has_listed = False
+        self._is_dispensable = False  # True if the last error says that no list is to be expected
         self._outages = 0  # the session's count of outages when the last list began
         self._lost_connections = 0
         self._bookmarks = 0
@@ -247,12 +250,16 @@ class Reflector[T: KubeObject]:
     @property
     def is_stale(self) -> bool:
         """True if the store was listed, may lack changes, and waiting can help."""
-        return self._has_listed and not self.is_fresh and not self._refusal.is_final
+        return self.has_listed and not self.is_fresh and not self._refusal.is_final
+
+    @property
+    def is_missing(self) -> bool:
+        return not (self.has_listed or self._is_dispensable)
 
     def retry_now(self) -> None:
         """End the backoff, because the server is known to answer again. A refused kind counts as stale again."""
         self._backoff.reset()
-        if self._has_listed:
+        if self.has_listed:
             self._refusal.doubt()
         _expire(self._pause)
 
@@ -315,9 +322,12 @@ class Reflector[T: KubeObject]:
             except KubeError as error:
                 self._note_interruption(str(error))
                 self._report_problem("watch" if watching else "list", error)
-                await self._refusal.note_error(error, was_served=self._has_listed)
-                if self._refusal.is_final and self._resource.is_optional and isinstance(error, ForbiddenError):
+                await self._refusal.note_error(error, was_served=self.has_listed)
+                is_optional = self._resource.is_optional and isinstance(error, ForbiddenError)
+                self._is_dispensable = self._refusal.is_final and (is_optional or isinstance(error, NotFoundError))
+                if self._is_dispensable and is_optional:
                     self._synced.set()
+                self._on_freshness()
                 await self._recover_from(error, was_watching=watching)
 
     def _report_problem(self, verb: str, error: KubeError) -> None:
@@ -405,9 +415,9 @@ class Reflector[T: KubeObject]:
         self._resource_version = meta.resource_version
         self._compares_contents = False
         self._freshness.note_list(meta.resource_version if lost_connections == self._lost_connections else "")
-        if not self._has_listed:
+        if not self.has_listed:
             self._refusal.note_success()
-            self._has_listed = True
+            self.has_listed = True
             if self._freshness.revision:
                 self._freshness.confirm()
             else:
@@ -529,7 +539,7 @@ class Reflector[T: KubeObject]:
         started_from = self._resource_version
         bookmarks = self._bookmarks
         timeout_s = self._freshness.watch_timeout_s(self._clock.chance())
-        silence_s = _LATE_S + (min(timeout_s, _BOOKMARK_EVERY_S) if self._freshness.expects_bookmarks else timeout_s)
+        silence_s = timeout_s + _LATE_S
         stream = self._session.stream(self._resource.watch_path(started_from, timeout_s), idle_timeout_s=silence_s)
         asked_s = self._clock.monotonic()
         opened_s = math.inf
@@ -642,7 +652,7 @@ class Reflector[T: KubeObject]:
         """Move on to *resource_version*. If it is older than ours, etcd was restored."""
         if is_older(resource_version, self._resource_version):
             raise _RestoredError(410, "Expired", f"bookmark {resource_version} lies before {self._resource_version}")
-        self._freshness.note_bookmark(is_ahead=is_older(self._resource_version, resource_version))
+        self._freshness.note_bookmark()
         self._resource_version = resource_version or self._resource_version
         self._bookmarks += 1
 
