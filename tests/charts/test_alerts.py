@@ -125,6 +125,28 @@ def test_pods_held_back(series, firing, check):
     check("BerthPodsHeldBack", series, firing)
 
 
+def failing(resource, held_pods, leads="1x40"):
+    labels = f'job="berth",instance="a",resource="{resource}"'
+    return {
+        f"berth_watch_failing_seconds{{{labels}}}": "0+60x30",
+        f"berth_watch_held_pods{{{labels}}}": held_pods,
+        'leader_election_master_status{job="berth",instance="a"}': leads,
+    }
+
+
+FAILING = {
+    "nodes, although no pod waits": (failing("nodes", "0x30"), range(3, MINUTES)),
+    "Queues, while they hold pods": (failing("queues", "0x9 2x4 0x15"), range(11, 15)),
+    "Services, which hold no pod": (failing("services", "0x30"), ()),
+    "the watch of a standby": (failing("queues", "2x30", leads="0x30"), ()),
+}
+
+
+@pytest.mark.parametrize(("series", "firing"), FAILING.values(), ids=FAILING)
+def test_watch_failing(series, firing, check):
+    check("BerthWatchFailing", series, firing)
+
+
 def test_a_pod_that_waits_for_its_volume_for_half_an_hour_is_reported(check):
     check("BerthPodsWait", held("pre_bind", "1x40"), firing=[35], checked=[25, 35])
 

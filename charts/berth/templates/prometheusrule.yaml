@@ -44,13 +44,17 @@ spec:
             summary: Pods are ready to be scheduled, and Berth has tried none for five minutes.
             description: Save the log of the leader with "{{ $log }}", then delete its pod. Another replica takes over.
         - alert: BerthWatchFailing
-          expr: max by (resource) (berth_watch_failing_seconds{ {{- $job -}} } * on (job, instance) group_left () {{ $leads }}) > 60
+          expr: >-
+            max by (resource) (berth_watch_failing_seconds{ {{- $job -}} } * on (job, instance) group_left () {{ $leads }}) > 60
+            and on (resource) (
+            berth_watch_failing_seconds{ {{- $job }},resource=~"nodes|pods"}
+            or berth_watch_held_pods{ {{- $job -}} } * on (job, instance) group_left () {{ $leads }} > 0)
           for: 1m
           labels:
             severity: critical
           annotations:
-            summary: The leader cannot watch nodes or pods, so new pods wait.
-            description: If a permission is missing, pods may instead go to cordoned or deleted nodes. The log names the error - "{{ $log }}".
+            summary: The leader cannot watch a resource, so the pods that need it wait.
+            description: Without the permission to watch nodes, pods may instead go to cordoned or deleted nodes. The log names the error - "{{ $log }}".
         - alert: BerthErrors
           expr: >-
             sum(rate(scheduler_schedule_attempts_total{ {{- $job }},result="error"}[5m]))

@@ -141,8 +141,8 @@ rules:
     resources: [noderesourcetopologies]
     verbs: [list, watch]
   {{- end }}
-  {{- if include "berth.namespaceList" . }}
-  # Only with quotas: the default priority, above which a team's pod must go to Berth.
+  {{- if has "CapacityScheduling" $plugins }}
+  # Only with quotas: the default priority, which tells ordinary pods from those that can preempt.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
     verbs: [list, watch]

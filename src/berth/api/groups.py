@@ -97,6 +97,7 @@ class PriorityClass(ApiStruct, frozen=True):
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     value: int = 0
     preemption_policy: str | None = None
+    global_default: bool = False
 
 
 class _GroupNames(ApiStruct, frozen=True):

@@ -4,7 +4,7 @@ Asked at the start, so that a feature whose API is missing can be left out inste
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 import msgspec
 
@@ -31,13 +31,14 @@ class ServerVersion(msgspec.Struct, frozen=True):
 
 
 class Discovery(msgspec.Struct, frozen=True):
-    """The served resources, by group version. Absent group versions have none."""
+    """The served resources, by group version. Absent group versions have none, and unavailable ones have None."""
 
-    served: dict[str, frozenset[str]]
+    served: dict[str, frozenset[str] | None]
 
     def serves(self, group_version: str, resource: str) -> bool:
-        """True if the server has the resource, e.g. `resource.k8s.io/v1`, `resourceclaims/status`."""
-        return resource in self.served.get(group_version, ())
+        """True if the server has the resource, e.g. `resource.k8s.io/v1`, `resourceclaims/status`, or may have it."""
+        resources = self.served.get(group_version, frozenset())
+        return resources is None or resource in resources
 
 
 class _Version(msgspec.Struct, rename="camel"):
@@ -101,8 +102,10 @@ async def is_starting(session: Api) -> bool:
     return False
 
 
-async def discover(session: Api, group_versions: Iterable[str]) -> Discovery:
+async def discover(session: Api, group_versions: Iterable[str], may_fail: Container[str] = ()) -> Discovery:
     """Ask which resources of *group_versions* (such as `v1`, `resource.k8s.io/v1`) are served.
+
+    A server error is tolerated for the group versions in *may_fail*, such as an aggregated API whose pods are down.
 
     Raises:
         KubeError: the server gave no usable answer; an unknown group version is no error.
@@ -110,19 +113,24 @@ async def discover(session: Api, group_versions: Iterable[str]) -> Discovery:
     try:
         groups = msgspec.json.decode(await session.request("GET", "/apis"), type=_Groups)
         known = {version.group_version for group in groups.groups for version in group.versions}
-        served: dict[str, frozenset[str]] = {}
+        served: dict[str, frozenset[str] | None] = {}
         for group_version in group_versions:
             is_core = "/" not in group_version
             if is_core or group_version in known:
-                served[group_version] = await _resources(session, f"/{'api' if is_core else 'apis'}/{group_version}")
+                path = f"/{'api' if is_core else 'apis'}/{group_version}"
+                served[group_version] = await _resources(session, path, may_fail=group_version in may_fail)
     except msgspec.MsgspecError as error:
         raise TransportError(f"discovery: unreadable: {error}", may_be_applied=False) from error
     return Discovery(served)
 
 
-async def _resources(session: Api, path: str) -> frozenset[str]:
+async def _resources(session: Api, path: str, *, may_fail: bool) -> frozenset[str] | None:
     try:
         body = await session.request("GET", path)
     except NotFoundError:
         return frozenset()
+    except ServerError:
+        if may_fail:
+            return None
+        raise
     return frozenset(resource.name for resource in msgspec.json.decode(body, type=_Resources).resources)

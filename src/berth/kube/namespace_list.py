@@ -13,7 +13,6 @@ from berth.api.meta import ApiStruct, ObjectMeta
 
 NAMESPACES_ANNOTATION: Final = "berth.dev/queue-namespaces"
 PRIORITY_ANNOTATION: Final = "berth.dev/default-priority"
-PRIORITY_CLASSES_PATH: Final = "/apis/scheduling.k8s.io/v1/priorityclasses"
 
 
 class NamespaceList(ApiStruct, frozen=True):
@@ -26,14 +25,6 @@ class NamespaceList(ApiStruct, frozen=True):
         return frozenset(self.metadata.annotations.get(NAMESPACES_ANNOTATION, "").split())
 
 
-class PriorityClassDefault(ApiStruct, frozen=True):
-    """The fields of a PriorityClass that decide the priority of a pod without a class."""
-
-    metadata: ObjectMeta
-    value: int = 0
-    global_default: bool = False
-
-
 def list_name(lease_name: str) -> str:
     return f"{lease_name}-queue-namespaces"
 
@@ -42,7 +33,5 @@ def lists_path(namespace: str) -> str:
     return f"/api/v1/namespaces/{namespace}/serviceaccounts"
 
 
-def list_annotations(namespaces: Iterable[str], classes: Iterable[PriorityClassDefault]) -> dict[str, str]:
-    """Return the content of the list. Of several default classes, the API server uses the lowest."""
-    priority = min((each.value for each in classes if each.global_default), default=0)
-    return {NAMESPACES_ANNOTATION: " ".join(sorted(namespaces)), PRIORITY_ANNOTATION: str(priority)}
+def list_annotations(namespaces: Iterable[str], default_priority: int) -> dict[str, str]:
+    return {NAMESPACES_ANNOTATION: " ".join(sorted(namespaces)), PRIORITY_ANNOTATION: str(default_priority)}

@@ -118,7 +118,7 @@ def test_a_gang_waits_for_its_members() -> None:
     world = DrivenCluster(parts_with({DEFAULT: ["GangScheduling"]}, gates={"GenericWorkload": True}))
     world.put(POD_GROUP, msgspec.json.decode(group, type=POD_GROUP.type))
     world.add(msgspec.json.decode(pod, type=Pod)).tick(1)
-    assert [wait.message for wait in world.queue.reports.unsent.values()] == outcome
+    assert [report.subject.message for report in world.queue.reports.unsent.values()] == outcome
 
 
 @pytest.mark.parametrize("name", OF_PLACEMENTS)

@@ -5,6 +5,7 @@ from berth.core.cluster.reservations.node_reservations import NodeReservation
 from berth.core.cluster.reservations.virtual_pods import ReservationKind, virtual_pod_for
 from berth.core.queueing.blocked_by_reservation import BlockedByReservation
 from berth.core.queueing.pending_reports import Reports
+from berth.core.queueing.stale_kinds import StaleKinds
 from berth.testing.builders import a_node, a_pod
 
 
@@ -21,7 +22,7 @@ def test_a_used_cache_answers_like_a_new_one():
         cluster.reservations.add(reservation, virtual_pod)
 
     def new_check():
-        return BlockedByReservation(cluster.reservations, Reports(), float)
+        return BlockedByReservation(cluster.reservations, Reports(StaleKinds(cluster)), float)
 
     def owners(check):
         return [{each.owner for each in check.with_free_resources_for(cluster.table, [pod])} for pod in pods]

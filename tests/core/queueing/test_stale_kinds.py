@@ -16,11 +16,20 @@ from berth.core.cluster.reservations.preemptions import SYSTEM_CRITICAL
 from berth.core.cluster.stores import kinds
 from berth.core.cluster.stores.quota_kinds import ELASTIC_QUOTA, VOLCANO_QUEUE
 from berth.core.extending.watches import watch_kind
-from berth.testing.builders import a_pod
+from berth.testing.builders import a_node, a_pod
 
 LICENCES = watch_kind("example.com/v1", "licences")
 CONFIG_MAPS = watch_kind("v1", "configmaps")
 OWNER = {"apiVersion": "batch/v1", "kind": "Job", "name": "j", "uid": "j", "controller": True}
+TEAM = {"matchLabels": {"team": "a"}}
+
+
+def anti_affinity(**fields):
+    term = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "web"}}, **fields}
+    terms = {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
+    return {"affinity": msgspec.convert({"podAntiAffinity": terms}, Affinity)}
+
+
 PODS = {
     "plain": a_pod(),
     "critical": a_pod(priority=SYSTEM_CRITICAL),
@@ -32,7 +41,8 @@ PODS = {
     "token": a_pod(spec={"volumes": (Volume(name="token"),)}),
     "claim": a_pod(spec={"resource_claims": (PodResourceClaim(name="c"),)}),
     "gpu": a_pod(requests={"example.com/gpu": "1"}),
-    "affinity": a_pod(spec={"affinity": msgspec.convert({"podAntiAffinity": {}}, Affinity)}),
+    "affinity": a_pod(spec=anti_affinity()),
+    "affinity across namespaces": a_pod(spec=anti_affinity(namespaceSelector=TEAM)),
     "of a Job": a_pod(metadata={"owner_references": (msgspec.convert(OWNER, OwnerReference),)}),
     "member": a_pod(group="g"),
     "coscheduled": a_pod(labels={GROUP_LABEL: "g"}),
@@ -47,14 +57,16 @@ HELD = {
     kinds.RESOURCE_SLICE: {"claim"},
     replace(kinds.DEVICE_TAINT_RULE, group_version="resource.k8s.io/v1beta2"): {"claim"},
     kinds.DEVICE_CLASS: {"claim", "gpu"},
-    kinds.SERVICE: {"labelled", "coscheduled"},
-    kinds.NAMESPACE: {"affinity"},
+    kinds.STORAGE_CLASS: {"volume"},
+    kinds.CSI_STORAGE_CAPACITY: {"volume"},
+    kinds.SERVICE: set(),
+    kinds.NAMESPACE: {"affinity across namespaces"},
     kinds.POD_DISRUPTION_BUDGET: set(),
     kinds.REPLICA_SET: set(),
-    group_kinds.JOB: {"of a Job"},
+    group_kinds.JOB: set(),
     group_kinds.POD_GROUP: {"member"},
     group_kinds.CUSTOM_POD_GROUP: {"coscheduled"},
-    group_kinds.VOLCANO_POD_GROUP: {"Volcano's", "of a Job"},
+    group_kinds.VOLCANO_POD_GROUP: {"Volcano's"},
     ELASTIC_QUOTA: OF_THE_PROFILE - {"critical"},
     VOLCANO_QUEUE: OF_THE_PROFILE - {"critical"},
     LICENCES: OF_THE_PROFILE - {"critical"},
@@ -67,8 +79,12 @@ class Watcher(Permit):
         return tuple(HELD)
 
 
-def stale(kind):
-    found = parts_with({DEFAULT: [Watcher("Watcher")], "other": []}).queue.stale
+def a_core():
+    return parts_with({DEFAULT: [Watcher("Watcher")], "other": []})
+
+
+def stale(kind, parts=None):
+    found = (parts or a_core()).queue.stale
     found.replace([kind], 0.0)
     return found
 
@@ -77,6 +93,23 @@ def stale(kind):
 def test_a_stale_kind_holds_exactly_the_pods_that_need_it(kind):
     found = stale(kind)
     assert {name for name, pod in PODS.items() if found.needed_by([PodInfo(pod)])} == HELD[kind]
+
+
+@pytest.mark.parametrize(("fields", "held"), [({}, set()), ({"namespaceSelector": TEAM}, {"labelled"})])
+def test_namespaces_hold_the_pods_that_a_running_pod_may_repel_by_their_labels(fields, held):
+    core = a_core()
+    core.cluster.set_node(a_node())
+    core.cluster.add_pod(a_pod("running", on="n1", spec=anti_affinity(**fields)))
+    found = stale(kinds.NAMESPACE, core)
+    assert {name for name in ("plain", "labelled") if found.needed_by([PodInfo(PODS[name])])} == held
+
+
+@pytest.mark.parametrize("kind", [kinds.STORAGE_CLASS, kinds.CSI_STORAGE_CAPACITY], ids=lambda kind: kind.name)
+def test_a_database_with_a_bound_claim_needs_no_kind_that_only_provisioning_reads(kind):
+    core = a_core()
+    claim = {"metadata": {"name": "c", "namespace": "default"}, "spec": {"volumeName": "pv"}}
+    core.cluster.objects.put(kinds.PERSISTENT_VOLUME_CLAIM, msgspec.convert(claim, kinds.PERSISTENT_VOLUME_CLAIM.type))
+    assert not stale(kind, core).needed_by([PodInfo(PODS["volume"])])
 
 
 EVICTIONS = {

@@ -1,6 +1,7 @@
 """Informers turn lists and watches into events, and start the self-audit."""
 
 import asyncio
+import json
 from typing import Any
 
 import pytest
@@ -8,7 +9,7 @@ from testkit.drivers.scheduler_core import DEFAULT, a_scheduler
 from testkit.fakes.cluster_api import ClusterApi
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 
-from berth.core.cluster.jobs.group_kinds import CUSTOM_POD_GROUP, JOB, PRIORITY_CLASS
+from berth.core.cluster.jobs.group_kinds import CUSTOM_POD_GROUP, JOB
 from berth.core.cluster.stores import kinds
 from berth.core.messages.core_events import AuditEnded, CoreEvent, Difference, ObjectDeleted, ObjectUpdated
 from berth.kube.errors import ForbiddenError, ServerError
@@ -127,13 +128,13 @@ class Refusing(ClusterApi):
 FIRST_LISTS = {
     "an optional kind is forbidden": (JOB, ForbiddenError(403), True),
     "an optional kind fails in another way": (JOB, ServerError(500), False),
-    "a needed kind is forbidden": (PRIORITY_CLASS, ForbiddenError(403), False),
+    "a needed kind is forbidden": (kinds.REPLICA_SET, ForbiddenError(403), False),
 }
 
 
 @pytest.mark.parametrize(("kind", "error", "goes_on"), FIRST_LISTS.values(), ids=FIRST_LISTS)
 @in_virtual_time
-async def test_the_start_passes_only_a_missing_optional_right(kind, error, goes_on, caplog) -> None:
+async def test_a_kind_without_a_list_is_stale_unless_an_optional_right_is_missing(kind, error, goes_on, caplog) -> None:
     api = Refusing(kind, error)
     events = list[CoreEvent]()
     clock = loop_clock()
@@ -144,8 +145,49 @@ async def test_the_start_passes_only_a_missing_optional_right(kind, error, goes_
     )
     task = asyncio.create_task(run_together(informers.run(), informers.sync(), informers.audit(3600.0)))
     await asyncio.sleep(30.0)
-    assert (informers.synced, caplog.text.count("Berth goes on without jobs"), events) == (goes_on, int(goes_on), [])
+    assert (caplog.text.count("Berth goes on without jobs"), events) == (int(goes_on), [])
+    assert informers.stale == (set() if goes_on else {kind})
     api.error = None
     await asyncio.sleep(30.0)
-    assert (informers.synced, [event.kind for event in events]) == (True, [kind])
+    assert (informers.stale, [event.kind for event in events]) == (set(), [kind])
+    await end(task)
+
+
+class ManyPages(Refusing):
+    """Needs three seconds for each of ten pages."""
+
+    async def _page(self, path: str, *, is_short: bool) -> bytes:
+        if path != self.kind.path:
+            return await super()._page(path, is_short=is_short)
+        await asyncio.sleep(3)
+        self.lists.append(path)
+        number = self.lists.count(path)
+        metadata = {"resourceVersion": "0", "continue": "more" if number < 10 else ""}
+        return json.dumps({"metadata": metadata, "items": [{"metadata": {"name": f"rs-{number}"}}]}).encode()
+
+
+def informers_for(api: Refusing) -> Informers:
+    clock = loop_clock()
+    plugin = ReadsGroups()
+    plugin.kinds = lambda: [api.kind]
+    scheduler = a_scheduler({DEFAULT: [plugin]})
+    return Informers(api, scheduler, lambda _: None, lambda _: None, LeftOut(print, clock.monotonic), clock)
+
+
+@in_virtual_time
+async def test_the_start_waits_for_a_long_list_that_makes_progress() -> None:
+    informers = informers_for(ManyPages(kinds.REPLICA_SET, None))
+    task = asyncio.create_task(informers.run())
+    await informers.sync()
+    assert informers.has_listed([kinds.REPLICA_SET])
+    await end(task)
+
+
+@in_virtual_time
+async def test_a_missing_kind_of_the_active_configuration_blocks_no_reload() -> None:
+    informers = informers_for(Refusing(kinds.REPLICA_SET, ServerError(500)))
+    task = asyncio.create_task(informers.run())
+    await informers.sync()
+    await informers.start_missing()
+    assert informers.missing_required() == [kinds.REPLICA_SET]
     await end(task)

@@ -48,6 +48,7 @@ from berth.core.framework.interface import (
     Rejections,
     Scope,
     Scores,
+    StaleRule,
 )
 from berth.core.framework.preemption.eligibility import DISABLED, UNDELETABLE, block_if_undeletable
 from berth.core.framework.preemption.victim_units import whole_units
@@ -124,6 +125,13 @@ class Adapter:
     def kinds(self) -> Sequence[Kind[Any]]:
         inventory = self._link.views.inventory
         return [*self._kinds, *inventory.kinds()] if inventory else self._kinds
+
+    def stale_rules(self) -> Mapping[Kind[Any], StaleRule]:
+        if not self.methods.decide_placement:
+            return dict.fromkeys(self.kinds(), lambda _pod: False)
+        inventory = None if self.traits.is_bundled else self._link.views.inventory
+        # A user's plugin can read the devices for a pod that asks for none.
+        return dict.fromkeys(inventory.kinds() if inventory else (), lambda _pod: True)
 
     def follows(self) -> Sequence[Follow]:
         followers = self._link.views.inventory, self._link.demand

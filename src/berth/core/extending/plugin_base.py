@@ -60,6 +60,12 @@ class Methods(msgspec.Struct, frozen=True, kw_only=True):
     events_to_register: bool = False
     run: bool = False
 
+    @property
+    def decide_placement(self) -> bool:
+        """False if the methods only sort, score, observe, or choose victims."""
+        filters = self.pre_enqueue, self.pre_filter, self.filter, self.filter_nodes, self.generate_placements
+        return any((*filters, self.reserve, self.permit, self.pre_bind, self.bind))
+
 
 class PluginLink:
     """Connects one instance of a user's plugin to the scheduler, and records what the plugin's results depend on.

@@ -52,7 +52,7 @@ class Watch:
 
     With `by_node`, each object concerns only the node of its name. Its change drops only that node's cached results.
 
-    With `if_forbidden`, the watch is optional: no pod waits while it is forbidden or interrupted. Without the
+    With `if_forbidden`, the watch is optional: no pod waits while it is forbidden or fails. Without the
     permission it is empty, and Berth's warning ends with this text, which says what stops working.
     """
 

@@ -74,8 +74,20 @@ class Lookups(FrameworkPlugin, Protocol):
         """Return the kinds to watch. Called once, when the profile is built."""
 
 
+StaleRule = Callable[[PodInfo], bool]
+"""Tells whether an unseen object of some kind could change where a pod may run, or whether it may run."""
+
+
 @runtime_checkable
-class BackgroundPlugin(FrameworkPlugin, Protocol):
+class SelectiveLookups(Lookups, Protocol):
+    """A plugin whose arguments or state decide which pods need its kinds."""
+
+    def stale_rules(self) -> Mapping[Kind[Any], StaleRule]:
+        """Return the rules that replace the defaults of `StaleKinds` for this plugin."""
+
+
+@runtime_checkable
+class BackgroundPlugin(Lookups, Protocol):
     """A plugin with tasks that run for as long as its profile is in use."""
 
     @property

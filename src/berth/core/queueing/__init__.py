@@ -33,7 +33,7 @@ In addition to kube-scheduler's gates and backoff, these delays can postpone a j
 | waiting_attempts | a job whose attempt needs an extender or a slow search | the response, the result, or a timeout |
 | chunk_interleaving | a job that could take what a half-placed large gang needs | that gang's attempt ends |
 | stale_node_reports | a preemptor whose node's report may predate its evictions | it fits, or a timeout |
-| stale_kinds | the pods that need a kind whose watch is interrupted | the watch has caught up |
+| stale_kinds | the pods that need a kind that is unlisted, or whose watch is interrupted | the watch has caught up |
 | extending/timers | the pods of a profile whose plugin lacks its first data | the data arrives, or a timeout |
 | user_plugins | a pod for which a plugin returned `not_before` | that time |
 | spread_waits | a pod with `berth.dev/relax-spread-after` whose spread is unmet | the spread can be met, or that time |
@@ -51,6 +51,6 @@ These waits hold a pod that has a node, and so is in no queue. `held_back` count
 | binding_cycle | a pod in Permit, or in PreBind for a volume or a device | the plugin is done, or its timeout |
 | group_binding | the members of a gang that wait for the others | enough are ready, or a needed one fails |
 | group_binding | a member of a partly bound gang whose binding failed | a retry succeeds, or the gang's patience ends |
-| held_pods | a pod that needs a kind whose watch is interrupted | the watch has caught up |
+| held_pods | a pod that needs a stale kind | the watch has caught up |
 | kube/post_binding | a pod whose binding got no answer | a retry succeeds, or the request has expired |
 """

@@ -14,7 +14,7 @@ Only the queue moves entries. It delegates to these classes:
 - `SubQueues` stores the active, backoff and unschedulable queues.
 - `Order` chooses the next active entry.
 - `Transitions` chooses the sub-queue for an entry, and runs PreEnqueue.
-- `StaleKinds` says which entries are *held*, because they need a kind whose watch is interrupted.
+- `StaleKinds` says which entries are *held*, because they need a kind whose objects may be outdated.
 - `RequeueOnEvent` asks the queueing hints which entries an event may help.
 
 These classes serve only gangs and quotas:
@@ -69,6 +69,7 @@ from berth.core.queueing.requeue_on_event import RequeueOnEvent
 from berth.core.queueing.stale_kinds import StaleKinds
 from berth.core.queueing.sub_queues import ACTIVE, ATTEMPT_FAILED, BACKOFF, GATED, UNSCHEDULABLE, SubQueues
 from berth.core.queueing.transitions import Transitions
+from berth.core.search.condition_reasons import WAITING_FOR_WATCH
 
 __all__ = ["ACTIVE", "BACKOFF", "UNSCHEDULABLE", "QueueError", "SchedulingQueue"]
 
@@ -109,11 +110,11 @@ class SchedulingQueue:
         self._cluster_groups = groups
         self._observer = observer
         self.in_flight = InFlight(observer)
-        self.reports = Reports()
+        self.stale = StaleKinds(cluster)
+        self.reports = Reports(self.stale)
         self.reservations = cluster.reservations
         self._hooks: QueueHooks = NoHooks()
         self._without_data: dict[QueueEntry, None] = {}  # until the plugins of their profile have data
-        self.stale = StaleKinds(cluster)
         self._held: dict[QueueEntry, Sequence[PodInfo]] = {}  # until a kind is fresh; with the victims that need it
         self.on_data_awaited: Callable[[], None] = lambda: None
         self.sub_queues = SubQueues(settings, sort_key_of(profiles), clock, observer)
@@ -297,7 +298,9 @@ class SchedulingQueue:
 
     def _awaits_data(self, profile_name: str) -> bool:
         profile = self.profiles.get(profile_name)
-        return any(each.awaits_data for each in profile.background) if profile and profile.background else False
+        if profile is None or not profile.background:
+            return False
+        return any(each.awaits_data and not self.stale.includes_any(each.kinds()) for each in profile.background)
 
     def on_plugin_data(self) -> None:
         """Activate the entries that were waiting for their profile's plugins to load data, if it has arrived."""
@@ -322,12 +325,19 @@ class SchedulingQueue:
             if not (pods and self.stale.needed_by(pods, victims)):
                 del self._held[entry]
                 self.activate(pod.pod for pod in pods[:1])
+        self.reports.resume()
 
     def held_pods(self) -> Iterator[tuple[Sequence[PodInfo], Sequence[PodInfo]]]:
         """Yield the pods and the victims of each queued entry that a stale kind may keep from its next attempt."""
         held = (entry for entry in self._held if self.sub_queues.get(entry.key) is entry)
         for entry in chain(held, self.sub_queues.active.values(), self.sub_queues.backoff):
             yield self._pods_of(entry), self._held.get(entry, ())
+        for pods in self.reports.deferred_pods():
+            yield [pod for pod in pods if self.place_of(pod.key)], ()
+        for entry in self.entries():  # a pod that is gated for an unseen object, such as its claim, is never popped
+            reasons = [condition.reason for condition in entry.pod.status.conditions]
+            if WAITING_FOR_WATCH.name in reasons or (entry.gated and not reasons):
+                yield entry.members, ()
 
     def _pods_of(self, entry: QueueEntry) -> Sequence[PodInfo]:
         return [each.info for each in self.groups.members_of(entry)] if isinstance(entry, GroupEntry) else entry.members

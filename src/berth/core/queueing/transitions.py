@@ -193,7 +193,7 @@ class Transitions:
             is_rejection = status.rejected and not status.message.startswith(FAULT_IN_PRE_ENQUEUE)
             message = status.message if is_rejection and traits and traits.is_users else ""
             if message and message != entry.gate_message:
-                self._reports.add(ReportKind.GATED, entry.uid, entry)
+                self._reports.add(ReportKind.GATED, entry.uid, entry, pods=entry.members)
             entry.gate_message = message
         if profile and profile.quota_plugin and entry.gating_plugin == profile.quota_plugin.name:
             self._sub_queues.forget_rejection(entry)  # or each event for the earlier plugins would look at the pod

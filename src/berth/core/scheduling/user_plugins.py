@@ -98,7 +98,8 @@ class UserPlugins:
                     self._tasks.cancel(task)
                 if all(other.name != each.name for other in adapters):
                     self._core.observer.plugin_removed(each.name)
-            elif each not in self._running:
+            elif each not in self._running and not self._core.queue.stale.includes_any(each.kinds()):
+                # A task that began with an empty watch could write as if the objects did not exist.
                 self._running[each] = list(map(self._tasks.start, each.tasks()))
 
     def _requeue_for_plugin(self, notice: PluginChanged) -> None:

@@ -64,8 +64,12 @@ class ClientMetrics:
         )
         self._failing = registry.gauge(
             "berth_watch_failing_seconds",
-            "Time for which the watch of nodes or pods has failed continuously; 0 while it works.",
+            "Time for which a watch has failed continuously; 0 while it works. Resources other than nodes and pods "
+            "appear after their first failure.",
             ("resource",),
+        )
+        self._held = registry.gauge(
+            "berth_watch_held_pods", "Pending pods that wait for the watch of this resource.", ("resource",)
         )
 
     def left_out(self, resource: str) -> None:
@@ -93,12 +97,17 @@ class ClientMetrics:
     def leading(self, yes: bool) -> None:
         self._leading[_LEASE,].set(int(yes))
 
-    def watch_informers(self, failing_for_s: Callable[[], Mapping[str, float]]) -> None:
-        """Start exporting the times for which watches have failed. *failing_for_s* is read at each scrape."""
+    def watch_informers(
+        self, failing_for_s: Callable[[], Mapping[str, float]], held_pods: Callable[[], Mapping[str, int]]
+    ) -> None:
+        """Start exporting the failures of watches. Both functions are read at each scrape, and answer by resource."""
 
         def measure() -> None:
-            for resource, seconds in failing_for_s().items():
-                self._failing[resource,].set(seconds)
+            times_s = failing_for_s()
+            held = held_pods()
+            for resource in sorted({*times_s, *(labels[0] for labels in self._failing)}):
+                self._failing[resource,].set(times_s.get(resource, 0))
+                self._held[resource,].set(held.get(resource, 0))
 
         self._registry.on_scrape(measure)
 

@@ -348,7 +348,7 @@ class _App:
             return None if self._process is None else self._process.leadership.health_fault()
 
         return scheduler_endpoints(
-            synced=lambda: self._process is not None and self._process.informers.synced,
+            synced=lambda: self._process is not None and self._process.is_ready,
             stopping=self._stop.is_set,
             election=election if config.leader_election.leader_elect else None,
             metrics=HealthMetrics(self._slis),

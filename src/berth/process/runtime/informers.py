@@ -1,12 +1,15 @@
 """Watches the kinds that the core needs, and passes each change to it as an event.
 
+Scheduling needs the first lists of nodes and pods. It waits for those of the other kinds only while they make progress,
+and for five more seconds. A kind that is still *missing* then counts as stale, so it holds only the pods that need it.
+
 Source: k8s pkg/scheduler/eventhandlers.go, ``addAllEventHandlers``.
 """
 
 import asyncio
 import logging
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -34,7 +37,7 @@ _DISCOVERY_FIRST_S: Final = 0.4  # short, because an API server that has just st
 _DISCOVERY_CAP_S: Final = 2.0  # short, because scheduling waits for discovery
 _STARTING_S: Final = 60.0  # longest wait for a starting API server; then its incomplete discovery has to do
 _DISCOVER_AGAIN_S: Final = 5.0  # while a custom resource is not installed; its pods wait this long after it is
-_CATCH_UP_S: Final = 5.0  # a replica with a fresh view takes the lease within this time, if there is one
+_CATCH_UP_S: Final = 5.0  # a healthy server sends a page within this time, and a fresher replica takes a free lease
 _CATCH_UP_POLL_S: Final = 0.01  # adds no noticeable delay to a takeover
 _AUDIT_AT_ONCE: Final = 500  # objects that are compared before other tasks run
 # The only kind that kube-scheduler has begun to read by default within the versions that Berth serves.
@@ -55,9 +58,9 @@ class Informers:
 
     Attributes:
         pods: the reflector of pods.
-        synced: True once the core has all first lists.
-        stale: the kinds that were interrupted, and are not proven fresh yet. Forbidden and absent ones are left out,
-            and so are those that may be stale.
+        synced: True once the wait for the first lists is over.
+        stale: the kinds that are missing, or were interrupted and are not proven fresh yet. Those that have become
+            forbidden or absent are left out, and so are those that may be stale.
     """
 
     def __init__(
@@ -79,6 +82,7 @@ class Informers:
         self._warnings = RepeatedWarnings(_LOG, monotonic=clock.monotonic)
         self._wanted = asyncio.Event()
         self._discovered = asyncio.Event()
+        self._started = asyncio.Event()
         self._reflectors: dict[Kind[Any], Reflector[Any]] = {}
         self._group = asyncio.TaskGroup()
         self._tasks: dict[Kind[Any], asyncio.Task[None]] = {}
@@ -106,7 +110,8 @@ class Informers:
             async with asyncio.timeout(LIST_TIMEOUT_S):
                 await self._discovered.wait()
                 await self._start_served()
-                await self._listed(kind for kind in self._scheduler.kinds if kind in self._reflectors)
+                new = set(self._scheduler.kinds) - self._scheduler.active_kinds  # a missing kind must not block reloads
+                await self._listed(new & self._reflectors.keys())
         except TimeoutError:
             problem = self._problem or "no answer from the API server"
             raise NotListedError(f"new resources were not listed within {LIST_TIMEOUT_S:g}s: {problem}") from None
@@ -117,6 +122,7 @@ class Informers:
         self._choose_decoders(raw_json=self._scheduler.needs_raw_json)
         for kind in self._tasks.keys() - {NODE, POD, *self._scheduler.kinds}:
             reflector = self._reflectors.pop(kind)
+            self._report_stale()
             await end(self._tasks.pop(kind))
             await reflector.clear()
         self._report_stale()
@@ -128,12 +134,13 @@ class Informers:
                 self._reflectors[kind].decode_with((RawJsonDecoders if raw_json else Decoders)(kind.type))
 
     async def run(self) -> None:
-        """List and watch, from the first call of `sync` until cancelled."""
+        """List and watch, from the first call of `sync` or `sync_nodes_and_pods` until cancelled."""
         await self._wanted.wait()
         async with self._group:
             self._tasks = {kind: self._group.create_task(self._reflectors[kind].run()) for kind in (POD, NODE)}
             await self._start_served()
             self._discovered.set()
+            self._group.create_task(self._await_first_lists())
             while True:
                 await self._clock.sleep(_DISCOVER_AGAIN_S)
                 if self._is_discovery_stale or any(kind.may_come_later for kind in self._unserved):
@@ -148,22 +155,60 @@ class Informers:
         """True if the core needs *kind*, and the API server does not serve it."""
         return kind in self._unserved
 
-    def failing_for_s(self) -> dict[str, float]:
-        """Return the times for which the watches of nodes and pods have failed, by resource."""
-        return {kind.plural: self._reflectors[kind].failing_for_s for kind in (NODE, POD)}
+    def failing_for_s(self, kinds: Iterable[Kind[Any]] = ()) -> dict[str, float]:
+        """Return the times for which the watches of nodes, pods and *kinds* have failed, by resource."""
+        times_s: dict[str, float] = {}
+        for kind in (NODE, POD, *kinds):  # several APIs have a resource called podgroups
+            times_s[kind.plural] = max(times_s.get(kind.plural, 0.0), self._reflectors[kind].failing_for_s)
+        return times_s
+
+    def has_listed(self, kinds: Iterable[Kind[Any]]) -> bool:
+        """Return True if the core has all objects of those *kinds* that are needed and served."""
+        return self.synced and all(self._reflectors[kind].has_listed for kind in kinds if kind in self._reflectors)
+
+    def missing_required(self) -> list[Kind[Any]]:
+        """Return the missing kinds that are not optional."""
+        return [kind for kind in self._missing() if not kind.if_forbidden]
+
+    def _missing(self) -> list[Kind[Any]]:
+        """Return the kinds of the active configuration that await their first list."""
+        missing = [kind for kind, reflector in self._reflectors.items() if reflector.is_missing]
+        active = self._scheduler.active_kinds if missing else ()
+        return [kind for kind in missing if kind in active]
+
+    async def sync_nodes_and_pods(self) -> None:
+        """Start all watches, and wait for the first lists of nodes and pods."""
+        if not self._wanted.is_set():
+            collect_rarely()
+            self._wanted.set()
+        await self._discovered.wait()
+        await self._listed((NODE, POD))
 
     async def sync(self) -> None:
-        if self.synced:
-            return
-        collect_rarely()
-        self._wanted.set()
-        await self._all_listed()
+        """Start all watches, and wait until scheduling may begin."""
+        if not self.synced:
+            await self.sync_nodes_and_pods()
+            await self._started.wait()
+
+    async def _await_first_lists(self) -> None:
+        await self._listed((NODE, POD))
+        is_growing = True
+        while is_growing:
+            sizes = {kind: len(self._reflectors[kind].store) for kind in self._missing()}
+            await self._wait_while(self._missing)
+            is_growing = any(len(self._reflectors[kind].store) > sizes.get(kind, 0) for kind in self._missing())
         freeze_first_lists()
         self.synced = True
+        self._report_stale()
+        self._started.set()
         _LOG.info("synced: %d nodes, %d pods", len(self._nodes.store), len(self.pods.store))
+        if names := ", ".join(kind.name for kind in self._missing()):
+            _LOG.warning("not listed yet, so the pods that need them wait: %s", names)
 
     def _report_stale(self) -> None:
-        stale = frozenset(kind for kind, each in self._reflectors.items() if each.is_stale and not kind.may_be_stale)
+        interrupted = (kind for kind, reflector in self._reflectors.items() if reflector.is_stale)
+        missing = self._missing() if self.synced else ()
+        stale = frozenset(kind for kind in (*interrupted, *missing) if not kind.may_be_stale)
         if stale != self.stale:
             self.stale = stale
             self._set_stale(stale)
@@ -175,8 +220,11 @@ class Informers:
         """
         for reflector in self._reflectors.values():
             reflector.retry_now()
+        await self._wait_while(lambda: self.stale & {NODE, POD} or self.missing_required())
+
+    async def _wait_while(self, awaited: Callable[[], Collection[Kind[Any]]]) -> None:
         until_s = self._clock.monotonic() + _CATCH_UP_S
-        while self.stale & {NODE, POD} and self._clock.monotonic() < until_s:
+        while awaited() and self._clock.monotonic() < until_s:
             await self._clock.sleep(_CATCH_UP_POLL_S)
 
     async def audit(self, period_s: float) -> None:
@@ -184,7 +232,7 @@ class Informers:
 
         A standby replica does so too.
         """
-        await self._all_listed()
+        await self._started.wait()
         while True:
             await self._clock.sleep(period_s)
             for kind, reflector in list(self._reflectors.items()):
@@ -196,10 +244,6 @@ class Informers:
                     if count % _AUDIT_AT_ONCE == 0:
                         await asyncio.sleep(0)
             self._take(AuditEnded())
-
-    async def _all_listed(self) -> None:
-        await self._discovered.wait()
-        await self._listed(self._reflectors)
 
     async def _listed(self, kinds: Iterable[Kind[Any]]) -> None:
         for reflector in [self._reflectors[kind] for kind in kinds]:
@@ -224,15 +268,16 @@ class Informers:
         return self._reflectors[kind]
 
     def _read_failed(self, kind: Kind[Any], what: str, error: KubeError) -> None:
+        is_first = kind in self._missing()
         if kind.if_forbidden and isinstance(error, ForbiddenError):
             self._warnings.failed(what, f"{error}; Berth goes on without {kind.plural}, so {kind.if_forbidden}")
-        elif kind is DEVICE_TAINT_RULE and isinstance(error, ForbiddenError) and not self.synced:
+        elif kind is DEVICE_TAINT_RULE and isinstance(error, ForbiddenError) and is_first:
             self._failed(what, f"{error}; {_WITHOUT_TAINT_RULES}")  # later, a 403 comes from a starting server
         elif isinstance(error, ForbiddenError) and (plugins := self._user_plugins_reading(kind)):
             readers = (
                 f"the plugin {plugins[0]} needs" if len(plugins) == 1 else f"the plugins {', '.join(plugins)} need"
             )
-            effect = "" if self.synced else "; no profile schedules pods until it is granted"
+            effect = "; the pods that depend on them wait until it is granted" if is_first else ""
             self._failed(what, f"{error}; {readers} the permission to list and watch {kind.plural}{effect}")
         else:
             self._failed(what, error)
@@ -267,6 +312,7 @@ class Informers:
                 effect = "it is read once it is installed" if kind.may_come_later else "plugins ignore such objects"
                 _LOG.warning("the API server does not serve %s: %s", kind.name, effect)
         self._unserved = set(missing) - set(served)
+        self._report_stale()
 
     async def _discover(self, kinds: Sequence[Kind[Any]]) -> Discovery:
         """Discover which of *kinds* the API server serves.
@@ -278,9 +324,10 @@ class Informers:
         patient_until_s = math.inf
         is_ready = False
         versions = tuple(dict.fromkeys(version for kind in kinds for version in kind.group_versions))
+        built_in = {version for kind in kinds if not kind.may_come_later for version in kind.group_versions}
         while True:
             try:
-                found = await discover(self._session, versions)
+                found = await discover(self._session, versions, may_fail=set(versions) - built_in)
                 patient_until_s = min(patient_until_s, self._clock.monotonic() + _STARTING_S)
                 if is_ready or all(kind.as_served(found.serves) for kind in kinds):
                     return found

@@ -11,18 +11,17 @@ from typing import Final
 
 import msgspec
 
+from berth.core.cluster.jobs.group_kinds import PRIORITY_CLASS, default_priority
 from berth.core.scheduler import Scheduler
 from berth.kube.clock import Clock
 from berth.kube.errors import ForbiddenError, KubeError, NotFoundError
 from berth.kube.namespace_list import (
-    PRIORITY_CLASSES_PATH,
     NamespaceList,
-    PriorityClassDefault,
     list_annotations,
     list_name,
     lists_path,
 )
-from berth.kube.reflector import KubeObject, ListWatch, Reflector
+from berth.kube.reflector import ListWatch, Reflector
 from berth.kube.session import Api
 from berth.kube.transport import MERGE_PATCH
 from berth.process.runtime.asyncio_tasks import end
@@ -36,12 +35,13 @@ _PAUSE_S: Final = 0.5  # after a write, so that many new queues cost few writes
 
 
 class NamespaceListWriter:
-    """Writes the list while quotas are on, and *may_write* says that this replica leads and knows all queues."""
+    """Writes the list while quotas are on, and *may_write* says that this replica leads, and has all objects."""
 
     def __init__(self, session: Api, scheduler: Scheduler, may_write: Callable[[], bool], clock: Clock) -> None:
         election = scheduler.config.leader_election
         self._session = session
         self._quotas = scheduler.dry_runs().quotas
+        self._objects = scheduler.dry_runs().cluster.objects
         self._may_write = may_write
         self._clock = clock
         self._name = list_name(election.resource_name)
@@ -49,11 +49,17 @@ class NamespaceListWriter:
         self._title = f"the list of the queues' namespaces, ServiceAccount {election.resource_namespace}/{self._name}"
         self._warnings = RepeatedWarnings(_LOG, monotonic=clock.monotonic)
         self._is_reported_missing = False
+        self._is_idle = True
         self._has_changed = asyncio.Event()
 
     def wake(self, *_changed: object) -> None:
         """Check the list again, because a watched object, the leadership or the configuration has changed."""
         self._has_changed.set()
+
+    def wake_if_idle(self) -> None:
+        """Check again whether this replica may write. Unlike `wake`, this never repeats a request."""
+        if self._is_idle:
+            self.wake()
 
     def updated(self, _obj: object, /) -> None:
         self.wake()
@@ -64,8 +70,10 @@ class NamespaceListWriter:
     async def run(self) -> None:
         """Run until cancelled."""
         self._quotas.spec_changes.follow(self.wake)
+        self._objects.feed(PRIORITY_CLASS).follow(self.wake)
         while True:
-            if self._is_needed() and await self._finds_list():
+            self._is_idle = not self._is_needed()
+            if not self._is_idle and await self._finds_list():
                 await self._keep_current()
             await self._wait_for_change(_LOOK_AGAIN_S)
 
@@ -91,28 +99,22 @@ class NamespaceListWriter:
         return True
 
     async def _keep_current(self) -> None:
-        selector = f"metadata.name={self._name}"
-        lists = self._reflector(ListWatch(path=self._collection, kind=NamespaceList, field_selector=selector))
-        classes = self._reflector(ListWatch(path=PRIORITY_CLASSES_PATH, kind=PriorityClassDefault))
-        async with asyncio.TaskGroup() as group:
-            watches = group.create_task(lists.run()), group.create_task(classes.run())
-            await classes.wait_synced()
-            while self._is_needed():
-                wanted = list_annotations(self._quotas.named_namespaces(), classes.store.values())
-                if any(not wanted.items() <= each.metadata.annotations.items() for each in lists.store.values()):
-                    await self._write(wanted)
-                await self._wait_for_change(None)
-            await end(*watches)
-
-    def _reflector[T: KubeObject](self, resource: ListWatch[T]) -> Reflector[T]:
-        return Reflector(
+        lists = Reflector(
             self._session,
-            resource,
+            ListWatch(path=self._collection, kind=NamespaceList, field_selector=f"metadata.name={self._name}"),
             self,
             clock=self._clock,
             on_problem=self._warnings.failed,
             on_recovery=self._warnings.recovered,
         )
+        async with asyncio.TaskGroup() as group:
+            watching = group.create_task(lists.run())
+            while self._is_needed():
+                wanted = list_annotations(self._quotas.named_namespaces(), default_priority(self._objects))
+                if any(not wanted.items() <= each.metadata.annotations.items() for each in lists.store.values()):
+                    await self._write(wanted)
+                await self._wait_for_change(None)
+            await end(watching)
 
     async def _write(self, annotations: dict[str, str]) -> None:
         body = msgspec.json.encode({"metadata": {"annotations": annotations}})

@@ -8,8 +8,11 @@ import contextlib
 import logging
 import socket
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
+from berth.core.cluster.jobs.group_kinds import PRIORITY_CLASS
+from berth.core.cluster.stores.objects import Kind
+from berth.core.cluster.stores.quota_kinds import ELASTIC_QUOTA, VOLCANO_QUEUE
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.options import RunOptions
 from berth.core.config.versions import unserved_version
@@ -19,6 +22,7 @@ from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.dispatcher import Dispatcher
 from berth.kube.event_recorder import EventRecorder
 from berth.kube.leases import LeadershipLostError
+from berth.kube.request_limiter import RequestLimiter
 from berth.kube.session import Api
 from berth.process.metrics.client_metrics import ClientMetrics
 from berth.process.metrics.config_metrics import ConfigMetrics
@@ -55,7 +59,7 @@ _GROUP_DRAIN_S: Final = 20.0  # for begun groups; with `_DRAIN_S`, it stays with
 
 
 class Process:
-    """The running scheduler. The election has its own session, so that no burst of writes delays a renewal.
+    """The running scheduler.
 
     Attributes:
         unserved_version: the version of the API server *server* if Berth has no rules for it, or else empty.
@@ -94,9 +98,18 @@ class Process:
         burst = config.client_connection.burst
         self._client_metrics = client_metrics
         self._slowdowns = Slowdowns(clock)
-        self._dispatcher = Dispatcher(session, qps=qps, burst=burst, clock=clock, waited=self._write_waited)
+        limiter = RequestLimiter(session.request_slots)
+        self._dispatcher = Dispatcher(
+            session, qps=qps, burst=burst, clock=clock, waited=self._write_waited, limiter=limiter
+        )
         self._recorder = EventRecorder(
-            session, hostname=socket.gethostname(), qps=qps, burst=burst, clock=clock, busy=self._is_busy
+            session,
+            hostname=socket.gethostname(),
+            qps=qps,
+            burst=burst,
+            clock=clock,
+            busy=self._is_busy,
+            limiter=limiter,
         )
         self._has_election = config.leader_election.leader_elect
         self.leadership = Leadership(
@@ -109,11 +122,13 @@ class Process:
         self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain, interrupted, on_event)
         self.steady_clock = SteadyClock(clock)
         self._loop = SchedulerLoop(self.scheduler, self._writes, interrupted, self.steady_clock.clock)
-        self._past_use = UsageHistoryStore(session, self.scheduler, self._loop.take, self.leadership.is_certain, clock)
+        self._past_use = UsageHistoryStore(session, self.scheduler, self._loop.take, self._may_save_usage, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
-        self.informers = Informers(session, self.scheduler, self._loop.take, self._loop.set_stale, left_out, clock)
-        self._namespace_list = NamespaceListWriter(session, self.scheduler, self._leads_with_all_objects, clock)
-        client_metrics.watch_informers(self.informers.failing_for_s)
+        self.informers = Informers(session, self.scheduler, self._loop.take, self._set_stale, left_out, clock)
+        self._namespace_list = NamespaceListWriter(session, self.scheduler, self._may_list_namespaces, clock)
+        client_metrics.watch_informers(
+            lambda: self.informers.failing_for_s(self.informers.stale), self.scheduler.pods_held_by_stale_kinds
+        )
         self.pod_resources = PodResources(
             self.informers.pods.store.values, self.leadership.is_leader, shown_rules(features)
         )
@@ -138,11 +153,23 @@ class Process:
         """True while scheduling waits for the first lists, an extender or a user's plugin."""
         return not self.informers.synced or self._loop.calls_under_way > 0
 
-    def _leads_with_all_objects(self) -> bool:
-        return self.leadership.is_leader() and self.informers.synced
+    @property
+    def is_ready(self) -> bool:
+        """False while a required kind is missing, so that a rollout keeps the replicas that have it."""
+        return self.informers.synced and not self.informers.missing_required()
+
+    def _set_stale(self, kinds: frozenset[Kind[Any]]) -> None:
+        self._loop.set_stale(kinds)
+        self._namespace_list.wake_if_idle()
+
+    def _may_list_namespaces(self) -> bool:
+        return self.leadership.is_leader() and self.informers.has_listed((ELASTIC_QUOTA, VOLCANO_QUEUE, PRIORITY_CLASS))
+
+    def _may_save_usage(self) -> bool:
+        return self.leadership.is_certain() and self.informers.has_listed(self.scheduler.dry_runs().quotas.usage_kinds)
 
     def _questions_if_leading(self) -> DryRunScheduler | None:
-        return self.scheduler.dry_runs() if self._leads_with_all_objects() else None
+        return self.scheduler.dry_runs() if self.leadership.is_leader() and self.informers.synced else None
 
     def version_changed(self, server: str) -> None:
         """Take note of another version of the API server. The rules stay."""
@@ -188,11 +215,11 @@ class Process:
 
     async def _lead(self) -> None:
         if not self.scheduler.config.delay_cache_until_active:
-            await self.informers.sync()
+            await self.informers.sync_nodes_and_pods()
         await self.leadership.run()
 
     async def _catch_up(self) -> None:
-        if self.informers.synced:  # with `delayCacheUntilActive`, only the leader lists
+        if not self.scheduler.config.delay_cache_until_active:  # otherwise only the leader lists
             await self.informers.catch_up()
 
     async def _schedule(self) -> None:

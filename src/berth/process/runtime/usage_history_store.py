@@ -32,14 +32,17 @@ _NO_HISTORY: Final = SavedHistory(0.0, ())
 
 
 class UsageHistoryStore:
-    """Loads and saves historical usage, while a half-life is set. *take* passes an event to the core."""
+    """Loads and saves historical usage, while a half-life is set.
+
+    *take* passes an event to the core. *may_save* says that this replica leads, and knows the usage of all queues.
+    """
 
     def __init__(
         self,
         session: Api,
         scheduler: Scheduler,
         take: Callable[[CoreEvent], None],
-        is_leader: Callable[[], bool],
+        may_save: Callable[[], bool],
         clock: Clock,
     ) -> None:
         election = scheduler.config.leader_election
@@ -47,7 +50,7 @@ class UsageHistoryStore:
         self._scheduler = scheduler
         self._history = scheduler.dry_runs().quotas.history
         self._take = take
-        self._is_leader = is_leader
+        self._may_save = may_save
         self._clock = clock
         self._name = map_name(election.resource_name)
         self._collection = maps_path(election.resource_namespace)
@@ -67,7 +70,7 @@ class UsageHistoryStore:
 
     async def save(self) -> None:
         """Write the historical usage, unless that would overwrite a history that is not loaded yet."""
-        if not (self._is_loaded and self._history.half_life_s and self._is_leader()):
+        if not (self._is_loaded and self._history.half_life_s and self._may_save()):
             return
         try:
             try:

@@ -79,7 +79,6 @@ def _rights_to_protect_namespaces(scheduler: Scheduler) -> Iterator[Right]:
         purpose = "protecting the namespaces of queues"
         place = election.resource_namespace, list_name(election.resource_name)
         yield Right(("get", "list", "watch", "patch"), "", "serviceaccounts", purpose, *place, is_optional=True)
-        yield Right(("list", "watch"), "scheduling.k8s.io", "priorityclasses", purpose, is_optional=True)
 
 
 def _rights_to_remember(scheduler: Scheduler) -> Iterator[Right]:

@@ -25,7 +25,7 @@ STARTED = {
 
 def sentences(world: QueuedGroups) -> list[str]:
     world.tick(0.5)
-    found = [wait.message.partition("; ")[2] for wait in world.queue.reports.unsent.values()]
+    found = [each.subject.message.partition("; ")[2] for each in world.queue.reports.unsent.values()]
     world.queue.reports.unsent.clear()
     return found
 

@@ -5,12 +5,13 @@ from msgspec.structs import replace
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.failures.jobs import IndexedJob
 from testkit.failures.stage import FailureStage, failure_config
-from testkit.live.quotas import GPU, a_team_pod, quota_profile, team_pods
+from testkit.live.quotas import GPU, a_quota, a_team_pod, quota_profile, team_pods
 
 from berth.api.json_objects import merge_patch
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.reservations.message_formatting import time_text
-from berth.core.messages.core_events import Answered, WriteResult
+from berth.core.cluster.stores.quota_kinds import ELASTIC_QUOTA
+from berth.core.messages.core_events import Answered, KindsStale, WriteResult
 from berth.core.messages.instructions import DeletePod
 
 DAY_S = 86_400
@@ -240,6 +241,22 @@ def test_a_new_leader_finishes_the_eviction_of_a_gang_with_the_same_period(team,
     teams.holds = lambda _request: False
     teams.restart()
     assert teams.settle(2).requested_s == {"old-0": requested_s, "old-1": requested_s}
+
+
+def test_a_new_leader_finishes_the_eviction_of_a_gang_once_it_can_read_the_quotas():
+    teams = StuckTeams()
+    teams.arrive(*teams.job("a", "old", 2))
+    teams.holds = lambda request: isinstance(request, DeletePod) and bool(teams.evicted)
+    teams.arrive(preemptor := a_team_pod("b", "new", priority=10))
+    quotas = teams.listed("elasticquotas").values()
+    teams.delete(preemptor, *(a_quota(team) for team in "ab"))
+    teams.holds = lambda _request: False
+    teams.restart()
+    teams.send(KindsStale(frozenset([ELASTIC_QUOTA])))
+    assert len(teams.settle(10).evicted) == 1
+    teams.put(*quotas)
+    teams.send(KindsStale(frozenset()))
+    assert len(teams.settle(2).evicted) == 2
 
 
 def test_a_new_leader_caps_the_period_of_a_victim_that_release_0_10_has_marked():

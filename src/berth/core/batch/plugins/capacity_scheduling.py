@@ -25,7 +25,7 @@ from berth.core.batch.reclaim.shortfall import awaits_only_victims, may_preempt
 from berth.core.batch.reservations.starvation.quota_reservations import QuotaReservations
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.jobs.group import Group
-from berth.core.cluster.jobs.group_kinds import JOB
+from berth.core.cluster.jobs.group_kinds import JOB, PRIORITY_CLASS, default_priority
 from berth.core.cluster.jobs.needed_members import needed_members, needed_of_tree
 from berth.core.cluster.jobs.segments import has_segments
 from berth.core.cluster.pods import PodInfo
@@ -41,11 +41,13 @@ from berth.core.framework.interface import (
     NodeStatuses,
     PostFilterResult,
     PreFilterResult,
+    StaleRule,
 )
 from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.default_preemption import DefaultPreemption
 from berth.core.plugins.helpers.hints import OWN_CHANGES, before_and_after, queue_if
+from berth.core.queueing.stale_kinds import may_have_devices
 
 
 class CapacityScheduling:
@@ -72,7 +74,21 @@ class CapacityScheduling:
         self._reclaim = DefaultPreemption(None, handle)
 
     def kinds(self) -> Sequence[Kind[Any]]:
-        return (*filter(None, (self._reader.kind, self._reader.link_kind)), JOB, *self._reclaim.kinds())
+        of_queues = filter(None, (self._reader.kind, self._reader.link_kind))
+        return (*of_queues, JOB, PRIORITY_CLASS, *self._reclaim.kinds())
+
+    def stale_rules(self) -> Mapping[Kind[Any], StaleRule]:
+        return {self._reader.kind: self._needs_queues}
+
+    def _needs_queues(self, pod: PodInfo) -> bool:
+        """Return True if a pod must wait while the queues cannot be read.
+
+        An unseen queue may apply to any pod. But to hold them all would stop the cluster's services, so an ordinary pod
+        without a known queue starts, although it may exceed a limit of CPU or memory.
+        """
+        if may_have_devices(pod) or self._quotas.has_or_names_queue(pod.pod):
+            return True
+        return pod.pod.priority > default_priority(self._cluster.objects)
 
     def events_to_register(self) -> Sequence[Registration]:
         claim_changed = ClusterEvent(Resource.RESOURCE_CLAIM, Action.ADD | Action.UPDATE)

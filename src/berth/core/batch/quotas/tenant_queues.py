@@ -1,6 +1,7 @@
 """Looks up tenant queues, the priorities and charges of their pods, and the size of the cluster."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
 
 import numpy as np
 
@@ -22,6 +23,8 @@ from berth.core.batch.quotas.value_types import Unit
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.preemptions import SYSTEM_CRITICAL
+from berth.core.cluster.stores.kinds import RESOURCE_CLAIM
+from berth.core.cluster.stores.objects import Kind
 from berth.core.cluster.table.changelog import Mark
 
 
@@ -60,6 +63,17 @@ class TenantQueues(QueueSync):
         if (reader := self.reader) is None:
             return set()
         return {name for queue in self._tree.by_name.values() for name in reader.namespaces_named_by(queue.spec)}
+
+    @property
+    def usage_kinds(self) -> tuple[Kind[Any], ...]:
+        """The kinds, besides pods, from which the queues' usage is computed."""
+        reader = self.reader
+        return tuple(filter(None, (reader.kind, reader.link_kind, RESOURCE_CLAIM))) if reader else ()
+
+    def has_or_names_queue(self, pod: Pod) -> bool:
+        """Return True if a pod is in a known queue, or names a queue that would have to exist."""
+        leaf = self._lookup.leaf_of(pod)
+        return self.queue_of(pod) is not None or bool(leaf and self.reader and self.reader.needs_queue(leaf))
 
     def refusal(self, pod: Pod) -> str:
         """Return why a pod may not use the queue that it names, such as a closed queue, or else an empty string."""

@@ -35,7 +35,7 @@ class QuotaRejectionReports:
 
     def report_if_new(self, rejection: QuotaRejection) -> None:
         if self.is_new(rejection):
-            self._reports.add(QuotaReport.OVER_QUOTA, rejection.pods[0].uid, rejection.pods[0].key)
+            self._report(rejection.pods[0])
 
     def reservation_changed(self, pod: PodInfo) -> None:
         """Schedule a status update for a quota-gated pod, after quota was reserved for another job or released.
@@ -43,16 +43,19 @@ class QuotaRejectionReports:
         Only a pod whose last reported message mentions no reservation is updated.
         """
         if (reported := self.reported.get(pod.uid)) and not reported.reserved:
-            self._reports.add(QuotaReport.OVER_QUOTA, pod.uid, pod.key)
+            self._report(pod)
 
     def queue_changed(self, pod: PodInfo) -> None:
         if pod.uid in self.reported:
             self._with_edited_queue.add(pod.uid)
-            self._reports.add(QuotaReport.OVER_QUOTA, pod.uid, pod.key)
+            self._report(pod)
 
     def report_again(self, pod: PodInfo) -> None:
         self.reported.pop(pod.uid, None)
-        self._reports.add(QuotaReport.OVER_QUOTA, pod.uid, pod.key)
+        self._report(pod)
+
+    def _report(self, pod: PodInfo) -> None:
+        self._reports.add(QuotaReport.OVER_QUOTA, pod.uid, pod.key, pods=(pod,))
 
     def clear(self) -> None:
         self.reported.clear()

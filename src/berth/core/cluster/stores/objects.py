@@ -40,7 +40,7 @@ class Kind[K: ApiObject](msgspec.Struct, frozen=True):
         namespace: the only namespace that is watched; empty for all.
         object_name: the only name that is watched; empty for all.
         if_forbidden: a message about what stops working without permission to read this kind. If empty, the permission
-            is required and the scheduler waits for it.
+            is required, and the pods that need the kind wait for it.
         may_be_stale: True if no pod waits while the watch of this kind is interrupted.
         older_versions: group versions with the same fields, newest first, for servers that lack *group_version*.
     """

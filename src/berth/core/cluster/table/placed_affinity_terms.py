@@ -123,6 +123,12 @@ class PlacedAffinityTerms:
     def __bool__(self) -> bool:
         return bool(self._lists)
 
+    def may_repel_by_namespace_labels(self, pod: PodInfo) -> bool:
+        """Return True if a placed pod's required anti-affinity selects *pod* for some labels of its namespace."""
+        terms = (each.term for terms in self._lists for each in terms if each.kind is TermKind.REQUIRED_ANTI_AFFINITY)
+        labels = pod.pod.metadata.labels
+        return any(term.namespace_selector.requirements and term.selector.matches(labels) for term in terms)
+
     def repelling(self, info: PodInfo, namespace_labels: Mapping[str, str]) -> Mapping[str, TermSums]:
         """Count the required anti-affinity terms of placed pods that select the pending pod *info*, by topology key."""
         return self._sums(self._repelling, info, namespace_labels, _ANTI_AFFINITY_ONLY)

@@ -17,8 +17,9 @@ from berth.api.owner_groups import OWNER_VERSIONS, minimum_of
 from berth.api.pod import Pod
 from berth.api.volcano import GROUP_ANNOTATIONS, MIN_MEMBER_ANNOTATION, SCHEDULER_NAME
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.jobs.group_kinds import OWNER_KINDS
+from berth.core.cluster.jobs.group_kinds import OWNER_KINDS, owner_of
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stores.objects import Kind
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Topic
 from berth.core.framework.status import SUCCESS, Status, error, unresolvable
 from berth.core.plugins.helpers.hints import optional, queue_if, required
@@ -46,6 +47,20 @@ def awaited_group_status(cluster: Cluster, pod: Pod, now_s: float) -> Status:
         elif text := (_text_with_operator if has_operator else _text_with_volcano)(kind.name, owner.metadata):
             return unresolvable(text)
     return SUCCESS
+
+
+def has_unseen_owner(cluster: Cluster, kind: Kind[Any], info: PodInfo) -> bool:
+    """Return True if a pod without a group has a controller of *kind* that is not cached, and may ask for a gang.
+
+    Few Deployments and DaemonSets are gangs, so these count only if the pod names Volcano's scheduler. Otherwise one
+    unreadable ReplicaSet would stop every rollout.
+    """
+    pod = info.pod
+    if not (kind.name in OWNER_VERSIONS or pod.spec.scheduler_name == SCHEDULER_NAME) or cluster.group_of(pod):
+        return False
+    named = kind.group_version, kind.name
+    is_owned = any(each.controller and (each.api_version, each.kind) == named for each in pod.metadata.owner_references)
+    return is_owned and owner_of(cluster.objects, pod.metadata) is None
 
 
 def _text_with_volcano(kind: str, owner: ObjectMeta) -> str:

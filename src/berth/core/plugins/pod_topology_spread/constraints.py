@@ -9,7 +9,7 @@ Source: k8s pkg/scheduler/framework/plugins/podtopologyspread/common.go.
 """
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -18,7 +18,8 @@ from berth.api.bounded_cache import bounded_cache
 from berth.api.pod import Pod, TopologySpreadConstraint
 from berth.api.selectors import IN, Requirement, Selector, compile_label_selector
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.stores.objects import Follow
+from berth.core.cluster.stores.kinds import SERVICE
+from berth.core.cluster.stores.objects import Follow, Kind
 from berth.core.config.plugin_args import PodTopologySpreadArgs
 from berth.core.framework.handle import Handle
 from berth.core.plugins.pod_topology_spread.default_selectors import DefaultSelectors
@@ -89,6 +90,13 @@ class Constraints:
 
     def follows(self) -> Sequence[Follow]:
         return self._selectors.follows() if self._selectors else ()
+
+    def may_have_hard_defaults(self, kind: Kind[Any], info: PodInfo) -> bool:
+        """Return True if a Service or an owner of this *kind* could give the pod default constraints that filter."""
+        if not self._defaults[HARD] or info.pod.spec.topology_spread_constraints:
+            return False
+        meta = info.pod.metadata
+        return bool(meta.labels) if kind is SERVICE else any(owner.kind == kind.name for owner in meta.owner_references)
 
     def of(self, info: PodInfo, action: str) -> tuple[Constraint, ...]:
         """The `HARD` or the `SOFT` constraints of a pod, in order. If its spread is relaxed, all are soft.

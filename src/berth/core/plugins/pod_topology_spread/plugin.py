@@ -8,7 +8,8 @@ KEP-3243.
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from functools import partial
 from itertools import islice
 from typing import Any, Final
 
@@ -25,7 +26,7 @@ from berth.core.config.plugin_args import PodTopologySpreadArgs
 from berth.core.framework.cycle_state import CycleState, StateKey
 from berth.core.framework.events import Registration
 from berth.core.framework.handle import Handle
-from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores
+from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores, StaleRule
 from berth.core.framework.status import SKIP, SUCCESS, PluginError, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Checks, Traits
 from berth.core.plugins.pod_topology_spread.constraints import HARD, HOSTNAME, SOFT, Constraint, Constraints
@@ -66,6 +67,9 @@ class PodTopologySpread:
 
     def kinds(self) -> Sequence[Kind[Any]]:
         return WATCHED_KINDS if self._constraints.any_default else ()
+
+    def stale_rules(self) -> Mapping[Kind[Any], StaleRule]:
+        return {kind: partial(self._constraints.may_have_hard_defaults, kind) for kind in self.kinds()}
 
     def events_to_register(self) -> Sequence[Registration]:
         return self._hints.registrations()

@@ -40,6 +40,7 @@ from berth.core.messages.core_events import Answered, WriteResult
 from berth.core.messages.instructions import NO_ANSWER, DeletePod, PatchPodStatus, RecordEvent, Write
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.pending_reports import ReportKind
+from berth.core.queueing.take_over import TakeOver
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import Task
@@ -100,19 +101,22 @@ class Evictions:
         self._displaced = DisplacedNominations(core)
         self._stale_reports = StaleNodeReports(core)
         self._has_led = False
+        self._take_over = TakeOver(core.queue.stale)
         self.running = 0
         self.refused = RefusedDeletions(core)
 
     def take_over_once(self) -> None:
         """Resume the evictions and nominations of the previous leader, after this replica has won the leader election.
 
-        Call this before the first scheduling cycle. Later calls do nothing.
+        Call this before each scheduling cycle. Later calls act only if further groups or queues have become known.
         """
-        if not self._has_led:
-            self._has_led = True
+        if self._take_over.is_due:
+            self._take_over.begin_round()
             finish_evictions(self._core, self.refused)
             restore_nominations(self._core)
-            self._stale_reports.begin(self._nominations.pods())
+            if not self._has_led:
+                self._stale_reports.begin(self._nominations.pods())
+            self._has_led = True
 
     def start(self, entry: QueueEntry, failure: Failure) -> bool:
         """Start evicting the victims that a pod's failed cycle has chosen. Return False if no eviction is needed.

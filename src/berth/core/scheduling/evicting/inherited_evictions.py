@@ -28,11 +28,13 @@ _NOTE: Final = "Preempted with its gang, whose eviction an earlier leader began"
 
 
 def finish_evictions(core: CoreState, refused: RefusedDeletions) -> None:
-    """Start deleting the gang members that the previous leader was evicting. Call it once, on becoming the leader."""
+    """Start deleting the gang members that the previous leader was evicting. Call it on becoming the leader."""
     cluster = core.cluster
     if not cluster.preemptions.policy.has_queues:
         return
     for group in cluster.groups:
+        if group.object is None and core.queue.stale.includes_any([group.kind]):  # its minimum is unknown
+            continue
         running = list(group.scheduled_members())
         marked = {pod.uid: pod for pod in running if _is_our_victim(core, pod)}
         if not (group.missing or len(marked) in (0, len(running))):

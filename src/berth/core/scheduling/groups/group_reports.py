@@ -48,7 +48,7 @@ from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import TimedWait
 from berth.core.scheduling.failures import failed_scheduling
 from berth.core.scheduling.group_events import FEW_MEMBERS, record_event, record_reservation_event
-from berth.core.search.condition_reasons import UNSCHEDULABLE, WAITING_FOR_GROUP
+from berth.core.search.condition_reasons import UNSCHEDULABLE, WAITING_FOR_GROUP, WAITING_FOR_WATCH
 from berth.core.search.failure import Failure
 from berth.core.search.gangs.cycle_types import Cause
 
@@ -331,11 +331,11 @@ class GroupReports:
     def _needs_incomplete_condition(self, group: Group, member: Pod, shown: str) -> bool:
         """Return True if a member of an incomplete gang should get a condition with the reason `WAITING_FOR_GROUP`.
 
-        kube-scheduler writes no condition in this case. Berth always writes one in an autoscaled cluster. Elsewhere it
-        does so only for a custom-resource group or a pod in a tenant queue, and only if the gang is small or *shown*,
-        the member's current PodScheduled reason, is Unschedulable.
+        kube-scheduler writes no condition in this case. Berth always writes one in an autoscaled cluster, or to
+        replace `WAITING_FOR_WATCH`. Elsewhere it does so only for a custom-resource group or a pod in a tenant queue,
+        and only if the gang is small or *shown*, the member's current PodScheduled reason, is Unschedulable.
         """
-        if self._core.profiles.config.cluster_grows:
+        if self._core.profiles.config.cluster_grows or shown == WAITING_FOR_WATCH.name:
             return True
         has_own_rules = group.form.is_custom or self._core.cluster.preemptions.policy.has_queue(member)
         return has_own_rules and (shown == UNSCHEDULABLE.name or len(group.pending) <= _MAX_INCOMPLETE_SIZE)

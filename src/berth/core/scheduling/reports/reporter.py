@@ -31,8 +31,9 @@ class Reporter:
         }
 
     def send_next(self) -> None:
-        kind, subject = self._core.queue.reports.pop()
-        self._senders[kind](subject)
+        if report := self._core.queue.reports.pop():
+            kind, subject = report
+            self._senders[kind](subject)
 
     def _nomination_given_up(self, subject: tuple[Pod, str]) -> None:
         pod, note = subject

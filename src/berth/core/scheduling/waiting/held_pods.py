@@ -7,6 +7,7 @@ the pods that it holds get a condition that names it. The reason is never ``Unsc
 autoscaler add a node, which would not help.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Any, Final
@@ -58,6 +59,11 @@ class HeldPods:
             self._tasks.resolve(changed, None)
         if kinds and self._reporting is None:
             self._reporting = self._tasks.start(self._report_while_stale())
+
+    def counts(self) -> Counter[str]:
+        """Return the number of held pods, by the resource that they wait for."""
+        held = {pod.uid: kind for pod, kind in self._held()} if self._stale.since_s else {}
+        return Counter(kind.plural for kind in held.values())
 
     async def _report_while_stale(self) -> None:
         """Report the held pods periodically. A standby replica gets no timer events, and so writes nothing."""

@@ -99,7 +99,7 @@ def scheduler_endpoints(
     """Build the scheduler's health endpoints, each with its checks.
 
     Args:
-        synced: True once the informers have synced.
+        synced: True while the informers have listed all required kinds.
         stopping: True after SIGTERM or SIGINT.
         election: the check of leader election; None if that is off.
         metrics: count each check.
