@@ -13,7 +13,7 @@ from pathlib import Path
 from e2e.controlplane import build
 from hack.suites.api_servers import cluster_named
 from hack.suites.chaos.gangs import GANG_SUITES
-from hack.suites.chaos.network import NETWORK_SUITES, play_table
+from hack.suites.chaos.network import TABLES, play_table
 from hack.suites.chaos.production import CHECKOUT, PRODUCTION_SUITES, run_production_suite
 from hack.suites.chaos.scenarios import SUITES
 from hack.suites.chaos.stage import Figures, Stage
@@ -23,7 +23,7 @@ SUITES_BY_SERVER = {
     "embedded": [name for name in SUITES if name not in GANG_SUITES],
     "real": [*SUITES],
     "production": [*PRODUCTION_SUITES],
-    "network": [*NETWORK_SUITES],
+    **{name: [*table.scenes] for name, table in TABLES.items()},
 }
 
 
@@ -76,9 +76,11 @@ def _run_on(server: str, folder: Path, arguments: argparse.Namespace) -> Iterato
     if server == "production":
         for name, path in logs.items():
             yield name, run_production_suite(name, arguments.kubernetes, path, arguments.release)
-    elif server == "network" and logs:
+    elif server in TABLES and logs:
         assets = build.ensure(arguments.kubernetes)
-        yield from play_table(logs, assets, arguments.release, arguments.beside, arguments.at_once).items()
+        yield from play_table(
+            TABLES[server], logs, assets, arguments.release, arguments.beside, arguments.at_once
+        ).items()
     elif logs:
         with cluster_named(server, folder, arguments.kubernetes, groups=True) as cluster:
             for name, path in logs.items():
@@ -110,17 +112,17 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--suite",
         action="append",
-        choices=sorted([*SUITES, *PRODUCTION_SUITES, *NETWORK_SUITES]),
+        choices=sorted({name for names in SUITES_BY_SERVER.values() for name in names}),
         help="all unless given",
     )
     parser.add_argument("--kubernetes", default=build.DEFAULT_MINOR, help="minor version of the real API server")
     parser.add_argument(
-        "--release", type=Path, default=CHECKOUT, help="a folder of `make released`, for `production` and `network`"
+        "--release", type=Path, default=CHECKOUT, help="a folder of `make released`, for `production` and the tables"
     )
     parser.add_argument(
-        "--beside", type=Path, nargs="+", default=[], help="such folders, for more columns in the network's table"
+        "--beside", type=Path, nargs="+", default=[], help="such folders, for more columns in the tables"
     )
-    parser.add_argument("--at-once", type=int, default=1, metavar="N", help="play N scenes of the network at a time")
+    parser.add_argument("--at-once", type=int, default=1, metavar="N", help="play N scenes of a table at a time")
     parser.add_argument("--logs", type=Path, help="a new folder, in which the logs stay")
     return parser
 

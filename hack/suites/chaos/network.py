@@ -1,4 +1,4 @@
-"""Plays faults of the network on real servers, for several schedulers at once, judges Berth, and prints one table.
+"""Plays faults on real servers, for several schedulers at once, judges Berth, and prints one table.
 
 A scheduler that exits has lost its lease, and starts again. The goals are durations, so CI plays none of this.
 """
@@ -10,26 +10,39 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from typing import NamedTuple
 
+from hack.suites.chaos.isolation_scenes import ISOLATION_SCENES
 from hack.suites.chaos.network_plays import IdleCost, Outcome
-from hack.suites.chaos.network_scenes import SCENES, Goal, Row
-from hack.suites.chaos.network_site import running_site
+from hack.suites.chaos.network_scenes import SCENES, Goal, NetworkScene, Result, Row
+from hack.suites.chaos.network_site import KUBE_SCHEDULER, running_site
 from hack.suites.chaos.stage import Figures
+from hack.suites.chaos.wait_ledger import Isolation
 
 LONGEST_WAIT_S = 10.0
 IN_FLIGHT_WAIT_S = 45.0  # the server may still store such a binding until its request times out
 IDLE_REQUESTS_PER_MINUTE = 36
+ISOLATED_WAITS_S = {Goal.ISOLATED: 1.0, Goal.ISOLATED_AT_START: 15.0}
 JUDGED = "berth"
-KUBE_SCHEDULER = "kube-scheduler"
-NETWORK_SUITES = tuple(SCENES)
 _STARTING = threading.Lock()  # a start takes a whole core, and several would delay the scenes that are playing
 
-Results = Mapping[str, Outcome | IdleCost]
+Results = Mapping[str, Result]
 """By scheduler."""
 
 
+class Table(NamedTuple):
+    heading: str
+    scenes: Mapping[str, NetworkScene]
+
+
+TABLES = {
+    "network": Table("Longest wait; wrong bindings, full lists, lost leases", SCENES),
+    "isolation": Table("Longest wait of an unconcerned pod; recovery; wrong bindings, lost leases", ISOLATION_SCENES),
+}
+
+
 def play_table(
-    logs: Mapping[str, Path], assets: Path, judged: Path, beside: Sequence[Path], at_once: int
+    table: Table, logs: Mapping[str, Path], assets: Path, judged: Path, beside: Sequence[Path], at_once: int
 ) -> dict[str, Figures]:
     """Print the rows of each suite in *logs*, which names its folder. Return the figures of the release *judged*."""
     commands = {
@@ -37,7 +50,7 @@ def play_table(
         **{f"berth-{release.name}": _command_of(release) for release in beside},
         JUDGED: _command_of(judged),
     }
-    _print_row("Longest wait; wrong bindings, full lists, lost leases", *commands)
+    _print_row(table.heading, *commands)
     _print_row("---", *["--:"] * len(commands))
     suites = list(logs)
     if "no_dns" in suites and os.geteuid() != 0:
@@ -45,9 +58,9 @@ def play_table(
         _print_row(SCENES["no_dns"].rows[0].title, "left out, because it needs root")
     figures = {}
     for is_large, workers in ((False, at_once), (True, 1)):
-        chosen = [suite for suite in suites if SCENES[suite].is_large == is_large]
+        chosen = [suite for suite in suites if table.scenes[suite].is_large == is_large]
         with ThreadPoolExecutor(workers) as pool:
-            played = {suite: pool.submit(_play, suite, assets, logs[suite], commands) for suite in chosen}
+            played = {suite: pool.submit(_play, table.scenes[suite], assets, logs[suite], commands) for suite in chosen}
             for suite, rows in played.items():
                 if error := rows.exception():  # the other scenes take minutes, so their figures must not be lost
                     figures[suite] = Figures(0, 0, 0, 0.0, ["".join(traceback.format_exception(error))])
@@ -61,6 +74,9 @@ def play_table(
 def missed_goals(name: str, results: Results, goal: Goal) -> Iterator[str]:
     """Describe each goal that the scheduler *name* has missed."""
     result = results[name]
+    if isinstance(result, Isolation):
+        yield from result.missed_goals(ISOLATED_WAITS_S[goal])
+        return
     if isinstance(result, IdleCost):
         if result.requests_per_minute > IDLE_REQUESTS_PER_MINUTE:
             yield f"{result.requests_per_minute:.1f} idle requests a minute (goal: {IDLE_REQUESTS_PER_MINUTE})"
@@ -84,8 +100,9 @@ def _command_of(release: Path) -> list[str]:
     return [str(release.resolve() / ".venv" / "bin" / "berth")]
 
 
-def _play(suite: str, assets: Path, folder: Path, commands: Mapping[str, list[str]]) -> list[tuple[Row, Results]]:
-    scene = SCENES[suite]
+def _play(
+    scene: NetworkScene, assets: Path, folder: Path, commands: Mapping[str, list[str]]
+) -> list[tuple[Row, Results]]:
     players = {
         name: command
         for name, command in commands.items()
@@ -105,17 +122,21 @@ def _cell(name: str, results: Results, goal: Goal) -> str:
 
 
 def _figures(rows: Sequence[tuple[Row, Results]]) -> Figures:
-    outcomes = [outcome for _, results in rows if isinstance(outcome := results[JUDGED], Outcome)]
+    outcomes = [outcome for _, results in rows if not isinstance(outcome := results[JUDGED], IdleCost)]
     pods = sum(outcome.pods for outcome in outcomes)
     return Figures(
         pods=pods,
         bindings=pods,
         faults=len(outcomes),
-        recovered_s=max((outcome.longest_wait_s for outcome in outcomes), default=0.0),
+        recovered_s=max(map(_recovered_s, outcomes), default=0.0),
         violations=[
             f"{row.title}: {miss}" for row, results in rows for miss in missed_goals(JUDGED, results, row.goal)
         ],
     )
+
+
+def _recovered_s(outcome: Outcome | Isolation) -> float:
+    return outcome.recovered_s if isinstance(outcome, Isolation) else outcome.longest_wait_s
 
 
 def _print_row(*cells: object) -> None:

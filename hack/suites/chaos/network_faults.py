@@ -9,12 +9,14 @@ from hack.suites.chaos.network_site import NAME_SERVER, Site
 from testkit.servers.client import NODES
 from testkit.servers.tcp_proxy import TcpProxy
 from testkit.servers.tls_proxy import TlsProxy
+from testkit.servers.webhook import HoldingWebhook
 
 FAULT_S = 40  # longer than kube-scheduler needs to lose its lease and come back
 LATE_EVENT_S = 1.0  # half of it is ample to create a pod for each scheduler
 IN_FLIGHT = "in-flight"  # the prefix of pods that are created before the cordon, and so may go to any node
 IDLE_LIMIT_S = 5  # of a proxy; short, to save time, but above the period of renewals, as with any real proxy
 RESET_EVERY_S = 10
+SLOW_BINDING_S = 3.0
 OUTAGE_S = 4  # long enough for a full list, and short enough to keep a lease
 
 
@@ -88,6 +90,11 @@ def kill_own_machine(site: Site) -> None:
 def open_no_connection(site: Site) -> None:
     for balancer in site.balancers:
         balancer.dead_share = 1.0
+
+
+def install_webhook(site: Site) -> None:
+    webhook = site.stack.enter_context(HoldingWebhook("CREATE", "pods/binding", SLOW_BINDING_S))
+    site.api.create(webhook.configuration())
 
 
 def hold_a_binding(site: Site) -> None:

@@ -9,8 +9,9 @@ from hack.suites.chaos import network_faults as faults
 from hack.suites.chaos.faults import FaultPlan
 from hack.suites.chaos.large_cluster import NODE_COUNT, POD_COUNT, fill_large_cluster
 from hack.suites.chaos.network_plays import Cordon, IdleCost, Outcome, install_queues, lower_a_limit, stay_idle
-from hack.suites.chaos.network_site import SLOW_BINDING_S, Setup, Site
+from hack.suites.chaos.network_site import Setup, Site
 from hack.suites.chaos.proxy import ChaosProxy
+from hack.suites.chaos.wait_ledger import Isolation
 from testkit.live.quotas import quota_profile
 from testkit.servers.tls_proxy import TlsProxy
 
@@ -19,11 +20,16 @@ class Goal(Enum):
     PROMPT = auto()  # no wrong binding, no lost lease, and no long wait
     AS_KUBE_SCHEDULER = auto()  # only as far as kube-scheduler achieves that
     FULL_LIST = auto()  # a full list happens, and pods may wait for it
+    ISOLATED = auto()  # the pods that the fault does not concern start at once
+    ISOLATED_AT_START = auto()  # they wait only for the scheduler's start
+
+
+Result = Outcome | IdleCost | Isolation
 
 
 class Row(NamedTuple):
     title: str
-    play: Callable[[Site], Mapping[str, Outcome | IdleCost]]
+    play: Callable[[Site], Mapping[str, Result]]
     goal: Goal = Goal.PROMPT
 
 
@@ -59,8 +65,9 @@ SCENES = {
     "own_machine_dead": _scene("The same, and all open ones led to that machine", Cordon(faults.kill_own_machine)),
     "no_new_connections": _scene("No new connection opens", Cordon(faults.open_no_connection)),
     "slow_answer": _scene(
-        f"The same, and one binding takes {SLOW_BINDING_S:g} s",
+        f"The same, and one binding takes {faults.SLOW_BINDING_S:g} s",
         Cordon(faults.open_no_connection, faults.hold_a_binding),
+        Setup(fill=faults.install_webhook),
     ),
     "no_dns": _scene("The name server does not answer", Cordon(meanwhile=faults.silence_dns), Setup(by_name=True)),
     "slow_server": _scene(f"All data of the server comes {faults.LATE_EVENT_S:g} s late", Cordon(faults.delay_data)),

@@ -17,18 +17,24 @@ from testkit.servers.redundant_plane import RedundantPlane
 from testkit.servers.scheduler import SchedulerError, SchedulerProcess
 from testkit.servers.tcp_proxy import TcpProxy
 from testkit.servers.tls_proxy import TlsProxy
-from testkit.servers.webhook import HoldingWebhook
 
 from berth.simulated.sandbox.kubeconfig import write_kubeconfig
 
 RECOVERY_S = 60  # at most, for the last pods; longer than any timeout of a request
 START_S = 180  # at most, for a server or a scheduler on a busy machine
-SLOW_BINDING_S = 3.0
+KUBE_SCHEDULER = "kube-scheduler"
 SERVER_NAME = "kubernetes.default.svc"  # the API server's certificate has it
 NAME_SERVER = "127.53.0.1"
 _PREFERENCE = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["cordoned"]}]}
 _AFFINITY = {
     "nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": _PREFERENCE}]}
+}
+_ALL_PERMISSIONS = {
+    "apiVersion": "rbac.authorization.k8s.io/v1",
+    "kind": "ClusterRoleBinding",
+    "metadata": {"name": "schedulers"},
+    "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+    "subjects": [{"kind": "Group", "name": "schedulers"}],
 }
 _WITH_OWN_NAMES = 'mount --bind "$0/hosts" /etc/hosts && mount --bind "$0/resolv.conf" /etc/resolv.conf && exec "$@"'
 
@@ -42,7 +48,9 @@ class Setup(NamedTuple):
         two_servers: a `RedundantPlane`. The schedulers connect to its weak server, unless *begins_healthy*.
         by_name: the schedulers must resolve the name of their balancer.
         ingress: makes a proxy between a scheduler and its balancer, from the balancer's URL.
-        election, profile: further fields of the schedulers' configuration.
+        in_kube_system: the schedulers have service accounts there, to which API Priority and Fairness applies.
+        election: further fields of the schedulers' configuration.
+        profile, connection: further fields of Berth's configuration.
         fill: creates objects before the schedulers start.
     """
 
@@ -51,15 +59,22 @@ class Setup(NamedTuple):
     apiserver_flags: Sequence[str] = ()
     by_name: bool = False
     ingress: Callable[[str], Ingress] | None = None
+    in_kube_system: bool = False
     election: Mapping[str, str] = MappingProxyType({})
     profile: Mapping[str, Any] = MappingProxyType({})
+    connection: Mapping[str, int] = MappingProxyType({})
     fill: Callable[[Site], None] | None = None
 
 
 class Site:
-    """The running servers, proxies and schedulers, and a record of the pods and of the schedulers' exits."""
+    """The running servers, proxies and schedulers, and a record of the pods and of the schedulers' exits.
 
-    def __init__(self, plane: ControlPlane, audit: Audit, folder: Path) -> None:
+    Attributes:
+        stack: for further servers, which end with the site.
+    """
+
+    def __init__(self, plane: ControlPlane, audit: Audit, folder: Path, stack: ExitStack) -> None:
+        self.stack = stack
         self.plane = plane
         self.audit = audit
         self.hosts = folder / "hosts"
@@ -111,11 +126,12 @@ def running_site(assets: Path, folder: Path, commands: Mapping[str, list[str]], 
     flags = [*audit.flags, *setup.apiserver_flags]
     plane = RedundantPlane(assets, flags) if setup.two_servers else ControlPlane(assets, apiserver_flags=flags)
     plane.deadline_s = START_S
-    for name in commands:
-        plane.add_user(name, ["system:masters"])
-    with plane, HoldingWebhook("CREATE", "pods/binding", SLOW_BINDING_S) as webhook, ExitStack() as stack:
-        site = Site(plane, audit, folder)
-        for obj in (webhook.configuration(), a_node("cordoned", pods=5000), a_node("spare", pods=5000)):
+    users = {name: f"system:serviceaccount:kube-system:{name}" if setup.in_kube_system else name for name in commands}
+    for user in users.values():
+        plane.add_user(user, ["schedulers" if setup.in_kube_system else "system:masters"])
+    with plane, ExitStack() as stack:
+        site = Site(plane, audit, folder, stack)
+        for obj in (_ALL_PERMISSIONS, a_node("cordoned", pods=5000), a_node("spare", pods=5000)):
             site.api.create(obj)
         if setup.fill:
             setup.fill(site)
@@ -124,11 +140,12 @@ def running_site(assets: Path, folder: Path, commands: Mapping[str, list[str]], 
         wrapper = ["unshare", "--mount", "sh", "-c", _WITH_OWN_NAMES, str(folder)] if setup.by_name else []
         for name, command in commands.items():
             kubeconfig = folder / f"{name}.kubeconfig"
-            _connect(site, name, kubeconfig, setup, stack)
+            _connect(site, users[name], kubeconfig, setup)
+            own = Setup() if name == KUBE_SCHEDULER else setup
             config = {
-                "clientConnection": {"kubeconfig": str(kubeconfig)},
+                "clientConnection": {"kubeconfig": str(kubeconfig), **own.connection},
                 "leaderElection": {"resourceName": name, **setup.election},
-                "profiles": [{"schedulerName": name, **setup.profile}],
+                "profiles": [{"schedulerName": name, **own.profile}],
             }
             scheduler = SchedulerProcess(
                 folder,
@@ -147,15 +164,15 @@ def running_site(assets: Path, folder: Path, commands: Mapping[str, list[str]], 
         yield site
 
 
-def _connect(site: Site, user: str, kubeconfig: Path, setup: Setup, stack: ExitStack) -> None:
+def _connect(site: Site, user: str, kubeconfig: Path, setup: Setup) -> None:
     """Start the proxies of one scheduler, and write its kubeconfig."""
     plane = site.plane
     server = site.redundant.weak_server if setup.two_servers and not setup.begins_healthy else plane.server
-    balancer = stack.enter_context(TcpProxy(server))
+    balancer = site.stack.enter_context(TcpProxy(server))
     site.balancers.append(balancer)
     if setup.ingress:
         ingress = setup.ingress(balancer.url)
-        stack.enter_context(ingress)
+        site.stack.enter_context(ingress)
         ingress.kubeconfig(kubeconfig, plane.token_of(user))
         site.ingresses.append(ingress)
     else:
