@@ -13,6 +13,7 @@ pytestmark = [pytest.mark.any_version, pytest.mark.real, pytest.mark.timeout(300
 
 SLOW = 150
 OTHERS = 20
+MANY_HELD = 10  # status messages have fewer than 20 slots
 
 
 @pytest.fixture(params=[("CREATE", "pods/binding"), ("UPDATE", "pods/status")], ids=["bindings", "status writes"])
@@ -28,11 +29,11 @@ def test_pods_that_a_webhook_holds_delay_no_others(real_scene: Scene, webhook: H
     real_scene.start_scheduler().wait_synced()
     nowhere: JsonObject = {"nodeSelector": {"no": "such"}} if webhook.resource == "pods/status" else {}
     real_scene.create(*(a_pod(name, **nowhere) for name in names("slow", SLOW)))
-    real_scene.until("the webhook holds many requests", lambda: webhook.held > OTHERS)
+    real_scene.until("the webhook holds many requests", lambda: webhook.held > MANY_HELD)
     others = names("web", OTHERS)
     real_scene.create(*(a_pod(name) for name in others))
     real_scene.bound(*others)
-    assert webhook.held > OTHERS, "the other pods did not wait for the held requests"
+    assert webhook.held > MANY_HELD, "the other pods did not wait for the held requests"
     webhook.release()
     if not nowhere:
         real_scene.bound(*names("slow", SLOW))

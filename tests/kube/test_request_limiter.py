@@ -242,11 +242,12 @@ async def test_bindings_that_only_wait_for_the_rate_limit_do_not_step_aside():
     assert stepped == []
 
 
+@pytest.mark.parametrize("slow_s", [0.3, HANG_S])
 @in_virtual_time
-async def test_a_rate_is_not_used_up_by_slow_calls():
-    it = a_dispatcher(ScriptedApi(takes_s=hangs), qps=50, burst=100)
+async def test_a_rate_is_not_used_up_by_slow_calls(slow_s):
+    it = a_dispatcher(ScriptedApi(takes_s=lambda sent: min(slow_s, hangs(sent))), qps=50, burst=100)
     async with beside(it, (bind(it, f"slow-{n}") for n in range(1000))):
-        await asyncio.sleep(2 * SLOW_AFTER_S)
+        await asyncio.sleep(3)
         for n in range(20):
             assert await seconds(bind(it, f"web-{n}")) < 0.05
 

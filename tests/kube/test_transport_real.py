@@ -16,6 +16,7 @@ from berth.kube import curl_stream
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
 from berth.kube.errors import AlreadyExistsError, NotFoundError, StreamMovedError, TransportError
 from berth.kube.leases import lease_path
+from berth.kube.request_limiter import Lane, RequestLimiter
 from berth.kube.session import ApiSession
 from berth.kube.transport import JSON
 
@@ -177,13 +178,19 @@ async def test_a_frozen_connection_is_left_with_its_watch_and_its_heartbeat(own_
 
 
 async def test_hanging_requests_leave_room_on_the_one_connection(own_plane: ControlPlane) -> None:
+    async def hang(path: str) -> None:
+        async with limiter.call(path, Lane.SCHEDULING) as call:
+            call.sent()
+            await session.request("GET", path)
+
     with TcpProxy(own_plane.server) as proxy:
         async with await a_session(own_plane, proxy.url) as session, contextlib.AsyncExitStack() as watches:
             session.judge_by_lease(LEASE)
+            limiter = RequestLimiter(session.request_slots)
             for _ in range(40):
                 await watches.enter_async_context(session.stream(WATCH, idle_timeout_s=60))
             paths = [f"/api/v1/namespaces/n{number}/configmaps?watch=true" for number in range(200)]
-            hanging = [asyncio.create_task(session.request("GET", path)) for path in paths]
+            hanging = [asyncio.create_task(hang(path)) for path in paths]
             await until(lambda: session._running > 30)
             with pytest.raises(NotFoundError):
                 await session.request("GET", LEASE)

@@ -4,19 +4,19 @@ An HTTP/2 connection has about 68 *slots*: the streams that the watches and the 
 it hangs only after it has taken a slot. So the fewer slots are free, the fewer calls may take one:
 
 - While more than 16 are free, any call may. Namespaces take turns, and one without a running call goes first.
-- The next 8 are for a workload that has no running call, or whose last call was fast.
-- The last 8 are for *trials*: the first call of a namespace that is not known to be slow, the newest namespace first.
-  One trial runs at a time. If it hangs, the namespaces that came before it count as slow too, so that a burst from 200
-  slow namespaces costs only a few trials. A namespace whose last call was fast needs no trial for 4 of these slots.
+- The next 8 are a reserve for a workload that has no running call, or whose last call was fast.
+- The last 8 are a reserve for *trials*: the first call of a namespace that is not known to be slow, the newest first.
+  One trial runs at a time. If it hangs, the waiting namespaces that came before it count as slow too, so that a burst
+  from 200 of them costs only a few trials. A namespace whose last call was fast needs no trial for 4 of these slots.
 
 Each operation, such as binding or deleting, is judged separately. Status messages and events only inform users. They
 leave the last 8 slots alone, and each `Lane` of them has a small limit, whose last 4 slots follow the rules above.
 
-A healthy namespace can still wait for hanging calls if it begins amid a burst of new slow namespaces, and a healthy
-workload if its namespace is slow and more than 8 slow workloads began after the other slots were taken.
+A healthy namespace can still wait for hanging calls if it begins amid a burst of new slow namespaces. So can a healthy
+workload in a slow namespace, if slow workloads have taken the first reserve, and so can a message.
 
-The limiter cannot protect the lease from priority and fairness, which may give the account only a dozen seats. Accounts
-in kube-system have a priority level for leases, and the chart's `flowSchema.enabled` gives one to other accounts.
+Priority and fairness may give the account only a dozen seats, which hanging calls then fill. The lease needs another
+priority level: accounts in kube-system have one, and the chart's `flowSchema.enabled` gives it to others.
 """
 
 import asyncio
