@@ -1,4 +1,4 @@
-"""The plugin of `berth plugin new` decides on real nodes, and changes without a restart."""
+"""The plugin of `berth plugin new` decides on real nodes, and changes without a restart, unless it is broken."""
 
 import os
 import subprocess
@@ -8,12 +8,13 @@ from pathlib import Path
 
 import pytest
 from e2e.helm import CHART
-from e2e.scenarios.cluster import helm, kubectl, load_image, name_of, node_of, workers
+from e2e.scenarios.cluster import get, helm, kubectl, load_image, name_of, node_of, workers
 from e2e.scenarios.installations import RELEASE, WAIT, Chart
 from e2e.scenarios.logs_and_events import Warnings
 from e2e.scenarios.workloads import Workloads
 
 DISK = "berth-e2e/disk"  # the nodes may have a label "disk" of their own
+CHECK = f"{RELEASE}-check-config"
 
 
 @pytest.fixture
@@ -41,7 +42,11 @@ def upgrade(chart: Chart, tmp_path: Path) -> Iterator[Callable[[str, str], None]
 @pytest.mark.only_with("second")
 @pytest.mark.expects("had no fast disk", "configuration refused: .*FastDisk")  # by old replicas, which lack the flag
 def test_a_generated_plugin_decides_and_is_reloaded(
-    chart: Chart, work: Workloads, warnings: Warnings, upgrade: Callable[[str, str], None]
+    chart: Chart,
+    work: Workloads,
+    warnings: Warnings,
+    upgrade: Callable[[str, str], None],
+    capfd: pytest.CaptureFixture[str],
 ) -> None:
     upgrade('"disk"', f'"{DISK}"')
     chart.leader()
@@ -54,7 +59,17 @@ def test_a_generated_plugin_decides_and_is_reloaded(
     work.kubectl("patch", "pod", "db", "--type=merge", f"--patch={released}")
     assert f"{len(workers())} node(s) had no fast disk" in work.event("db", "FailedScheduling")["message"]
 
-    upgrade('"ssd"', '"ssd", "nvme"')
+    (files,) = get("configmap", RELEASE)
+    with pytest.raises(subprocess.CalledProcessError):
+        upgrade('"ssd"', '"ssd" +* "nvme"')
+    assert get("configmap", RELEASE) == [files]
+    reason = kubectl("logs", f"job/{CHECK}")
+    assert "fast_disk.py" in reason
+    assert "SyntaxError" in reason
+    assert reason in capfd.readouterr().err  # Helm prints it too
+
+    upgrade(" +*", ",")
+    assert not get("job,configmap", CHECK)
     kubectl("annotate", "pods", chart.selector, "berth-e2e/sync=now")  # else a kubelet updates files once a minute
     assert node_of(work.running("db")[0]) == node
     assert chart.holder() == holder

@@ -17,7 +17,8 @@ def test_all_objects_pass_strict_validation(file: Path, real_api: ApiClient) -> 
     manifests = list(yaml.safe_load_all(helm.render(CHART, "strict", "kube-system", f"--values={file}", *with_hooks)))
     kinds = {each["kind"] for each in manifests}
     assert "Deployment" in kinds
-    assert ("Job" in kinds) == ("CronJob" in kinds)
+    names = {each["metadata"]["name"] for each in manifests}
+    assert ("strict-berth-release-holds" in names) == ("CronJob" in kinds)
     for each in manifests:
         if "namespace" in each["metadata"]:  # a dry run does not create that of placeholders
             each["metadata"]["namespace"] = "kube-system"

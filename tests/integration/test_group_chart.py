@@ -34,7 +34,7 @@ def helm(cluster: RealCluster, *arguments: str) -> None:
 
 
 def install(cluster: RealCluster, release: str = "berth") -> None:
-    values = "--set=podGroups.builtIn=true,podGroups.coscheduling=true,crds.keep=false"
+    values = "--set=podGroups.builtIn=true,podGroups.coscheduling=true,crds.keep=false,checkConfig=false"
     helm(cluster, "upgrade", "--install", release, str(CHART), values, "--disable-openapi-validation")
     cluster.api.wait_for(CUSTOM.path, bool, deadline_s=60)
 

@@ -29,7 +29,7 @@ def scene(envtest_assets, tmp_path):
 
 
 def install(scene, half_life):
-    values = f"--set=quotas.from=ElasticQuota,quotas.halfLife={half_life}"
+    values = f"--set=quotas.from=ElasticQuota,quotas.halfLife={half_life},checkConfig=false"
     helm = [str(find_helm()), f"--kubeconfig={scene.cluster.kubeconfig}", "--namespace=kube-system"]
     subprocess.run([*helm, "upgrade", "--install", "berth", CHART, values, "--disable-openapi-validation"], check=True)
 

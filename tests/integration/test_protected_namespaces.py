@@ -21,7 +21,7 @@ from berth.tools.explain.facts.scheduler_name_policy import SENT_TO_ANNOTATION
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 UPGRADE = """helm upgrade --install berth charts/berth --namespace kube-system --disable-openapi-validation \
-  --values examples/gpus/values.yaml"""
+  --values examples/gpus/values.yaml --set checkConfig=false"""
 # No controller aggregates these two roles into the role "edit".
 PREPARE = """for role in edit view; do
   kubectl create clusterrolebinding tenant-$role --clusterrole system:aggregate-to-$role --user tenant

@@ -6,8 +6,4 @@ metadata:
   labels:
     {{- include "berth.labels" . | nindent 4 }}
 data:
-  config.yaml: |
-    {{- include "berth.config" . | nindent 4 }}
-  {{- range $name, $code := .Values.plugins.files }}
-  {{ $name }}: {{ toJson $code }}
-  {{- end }}
+  {{- include "berth.files" . | nindent 2 }}

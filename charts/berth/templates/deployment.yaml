@@ -45,18 +45,7 @@ spec:
           image: {{ include "berth.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
-            - --config=/etc/berth/config.yaml
-            - --placeholder-namespace={{ include "berth.placeholderNamespace" . }}
-            {{- range include "berth.ruleArgs" . | fromYamlArray }}
-            - {{ . }}
-            {{- end }}
-            {{- if .Values.record.enabled }}
-            - --record=/records
-            - --record-size={{ .Values.record.size }}
-            {{- end }}
-            {{- with .Values.extraArgs }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "berth.args" . | nindent 12 }}
           {{- with .Values.extraEnv }}
           env:
             {{- toYaml . | nindent 12 }}
@@ -90,7 +79,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        {{- include "berth.configVolume" . | nindent 8 }}
+        {{- include "berth.configVolume" (dict "root" . "name" (include "berth.fullname" .)) | nindent 8 }}
         {{- if .Values.record.enabled }}
         - name: records
           {{- toYaml (.Values.record.volume | default (dict "emptyDir" dict)) | nindent 10 }}
