@@ -5,7 +5,7 @@ quotas:
   from: Volcano  # guarantees and limits; this also turns on the packing of GPU pods
   interruptedGangsPreempt: true  # after a node fails, a gang may evict later jobs of its team
 resources:
-  requests: {memory: 512Mi}  # for a cluster of up to 20 000 pods
+  requests: {memory: 512Mi}  # for a cluster of up to 10 000 pods
 topology:
   levels: [example.com/rack]  # your nodes' labels, the widest first
 rbac:
