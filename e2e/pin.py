@@ -1,6 +1,6 @@
 """Writes go-MINOR.mod and go-MINOR.sum in ``upstream/`` and ``nodes/``. Run it after ``controlplane/pin.py``:
 
-    python3 -m e2e.pin 1.37
+    python3 -m e2e.pin 1.38
 
 Both start from the control plane's pins, so their builds find most packages compiled. Needs Go and its module proxy.
 """
@@ -15,7 +15,7 @@ from e2e.controlplane import build as controlplane
 from e2e.nodes import build as nodes
 from e2e.upstream import build as upstream
 
-KIND_VERSION = "0.33.0"
+KIND_VERSION = "0.34.0"
 
 
 def extend(pins: Path, home: Path, *wanted: str) -> None:
@@ -29,7 +29,7 @@ def extend(pins: Path, home: Path, *wanted: str) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("minor", help="of Kubernetes, such as 1.37")
+    parser.add_argument("minor", help="of Kubernetes, such as 1.38")
     pins = gobuild.pins_file(controlplane.HERE, parser.parse_args().minor)
     version = gobuild.pinned(pins, "k8s.io/kubernetes")
     extend(pins, upstream.HERE, "-t", f"{upstream.PACKAGE}@v{version}")

@@ -25,7 +25,7 @@ jobs:
           key: go-${{ matrix.part }}-${{ hashFiles('e2e/**/*.go', 'e2e/**/*.mod', 'e2e/**/*.sum', 'e2e/**/*build.py') }}
           restore-keys: go-${{ matrix.part }}-
       - if: matrix.part == 'e2e' # kind's version decides that of Kubernetes
-        run: go install sigs.k8s.io/kind@v0.33.0 && echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
+        run: go install sigs.k8s.io/kind@v0.34.0 && echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
       - run: bash .ci/run ${{ matrix.part }}
   macos:
     runs-on: macos-15

@@ -18,7 +18,7 @@ from e2e import gobuild
 from e2e.gobuild import AssetsError
 
 HERE = Path(__file__).resolve().parent
-DEFAULT_MINOR = "1.37"
+DEFAULT_MINOR = "1.38"
 BINARIES = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl")
 NEEDED = ("etcd", "kube-apiserver")  # what a folder must hold to count as assets
 

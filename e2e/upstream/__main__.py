@@ -1,6 +1,6 @@
 r"""``make e2e-upstream``: runs Kubernetes' own end-to-end suite with Berth and with kube-scheduler.
 
-    python -m e2e.upstream --k8s 1.37 --scheduler both --focus '\[sig-scheduling\]'
+    python -m e2e.upstream --k8s 1.38 --scheduler both --focus '\[sig-scheduling\]'
 
 It builds missing binaries, and runs the selected specs with each scheduler in a separate cluster. It prints a table,
 and writes ``results.json``, ``junit.xml`` and all logs to a folder.

@@ -17,6 +17,7 @@ import pytest
 import yaml
 from e2e.controlplane.build import DEFAULT_MINOR
 from msgspec.structs import fields
+from testkit.builders.config import row_of
 
 from berth.cli.commands.config import config
 from berth.cli.flags.scheduler_flags import EarlyExit, parse_flags
@@ -31,6 +32,7 @@ Judge = Callable[[Sequence[str]], dict[str, Any] | str]
 """Maps flags to the effective configuration, or to the error text."""
 
 ZONES = "maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway"
+MINOR = os.environ.get("K8S") or DEFAULT_MINOR
 NOWHERE = "http://127.0.0.1:1"
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 
@@ -370,7 +372,7 @@ FLAGS: dict[str, list[str]] = {
     "an unknown version of TLS": ["--tls-min-version=VersionTLS14"],
     "an unknown cipher suite": ["--tls-cipher-suites=ROT13"],
     "a flag of older versions": ["--port=0"],
-    "hidden metrics of the previous version": ["--show-hidden-metrics-for-version=1.36"],
+    "hidden metrics of the previous version": [f"--show-hidden-metrics-for-version={row_of(MINOR).previous_minor}"],
     "hidden metrics of an older version": ["--show-hidden-metrics-for-version=1.34"],
     "a word too many": ["serve"],
 }
@@ -396,7 +398,7 @@ def reference(envtest_assets: Path, tmp_path: Path) -> Judge:
 @pytest.fixture
 def ours(tmp_path: Path) -> Judge:
     written = tmp_path / "ours.yaml"
-    version = f"--emulated-version={os.environ.get('K8S') or DEFAULT_MINOR}"
+    version = f"--emulated-version={MINOR}"
 
     def judge(flags: Sequence[str]) -> dict[str, Any] | str:
         try:
@@ -485,6 +487,6 @@ VALID_FOR_BERTH = {
 def test_the_check_says_if_the_reference_refuses_a_file(name, reference, tmp_path, capsys):
     file = tmp_path / "config.yaml"
     file.write_bytes(VALID_FOR_BERTH[name])
-    assert config(["check", str(file), f"--emulated-version={os.environ.get('K8S') or DEFAULT_MINOR}"]) == 0
+    assert config(["check", str(file), f"--emulated-version={MINOR}"]) == 0
     theirs = reference([f"--config={file}", f"--master={NOWHERE}", "--secure-port=0"])
     assert ("would refuse" in capsys.readouterr().out) == isinstance(theirs, str), theirs

@@ -27,7 +27,6 @@ from testkit.servers.usage import usage_of
 POLL_S = 0.01
 WAITING = 1000
 EVENTS_PER_S = 20
-KUBERNETES = "1.37"
 REFERENCE_STARTS_S = 4.0
 WRITE_ERRORS = Rates(refuse=0.05, reads=False)
 
@@ -128,7 +127,7 @@ class ReferenceScene(Scene):
     """A scene in which kube-scheduler is started."""
 
     def launch(self, *flags: str, config: Mapping[str, Any] | None) -> SchedulerProcess:
-        assets = build.find(KUBERNETES)
+        assets = build.find()
         assert assets is not None
         name = f"reference-{len(self.schedulers)}"
         command = (str(assets / "kube-scheduler"),)
@@ -150,7 +149,7 @@ def main(words: Sequence[str] | None = None) -> int:
     is_reference = parser.parse_args(words).scheduler == "kube-scheduler"
     with (
         tempfile.TemporaryDirectory(prefix="berth-prompt-") as path,
-        cluster_named("real", Path(path), KUBERNETES) as cluster,
+        cluster_named("real", Path(path), build.DEFAULT_MINOR) as cluster,
     ):
         measures: dict[str, Callable[[Scene], float]] = {
             "first node noticed after": lambda scene: first_node_s(scene, 6.0),

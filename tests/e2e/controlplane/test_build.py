@@ -78,12 +78,13 @@ def test_without_go_the_command_ends_with_3_and_one_line(capsys: pytest.CaptureF
     assert build.main() == 3
     out, err = capsys.readouterr()
     assert out == ""
-    assert err.splitlines() == [f"build: {build.release('1.37').title} has to be built and there is no Go on PATH"]
+    title = build.release(build.DEFAULT_MINOR).title
+    assert err.splitlines() == [f"build: {title} has to be built and there is no Go on PATH"]
 
 
 @pytest.mark.usefixtures("cache")
 def test_without_go_what_is_built_is_used(capsys: pytest.CaptureFixture[str]) -> None:
-    folder = pretend_built(build.release("1.37"))
+    folder = pretend_built(build.release(build.DEFAULT_MINOR))
     assert build.main() == 0
     assert capsys.readouterr().out == f"{folder}\n"
 

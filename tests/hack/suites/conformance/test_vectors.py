@@ -4,13 +4,12 @@ import sys
 from typing import Final
 
 import pytest
-from e2e.controlplane.build import DEFAULT_MINOR
 from hack.suites.conformance.record import LEFT_OUT
 from hack.suites.conformance.records import QUESTIONS, VECTORS, read_documents, read_vectors, vector_files
 from hack.suites.conformance.runner import run
 from testkit.builders.config import row_of
 
-from berth.core.config.releases import MINORS
+from berth.core.config.releases import DEFAULT_MINOR, MINORS
 
 FILES: Final = [str(path.relative_to(QUESTIONS)) for path in vector_files([QUESTIONS])]
 VERSIONS: Final = [pytest.param(each, marks=() if each == DEFAULT_MINOR else pytest.mark.slow) for each in MINORS]
