@@ -25,6 +25,7 @@ class HangingWrites(NamedTuple):
 
     A pod's status is written only if the pod is unschedulable, so for `status` the nodes come after the fault.
     The schedulers play in turn, because hanging requests use up the seats of the priority level that they share.
+    The judged Berth is first, since the level keeps the seats that it has borrowed, which helps the later players.
     """
 
     subresource: str
@@ -36,7 +37,7 @@ class HangingWrites(NamedTuple):
         with trial_on(site) as trial:
             for number in range(self.namespaces):
                 trial.create_namespace(f"tenant-{number}", webhook="hangs")
-            for scheduler in trial.schedulers:
+            for scheduler in reversed(trial.schedulers):
                 with HoldingWebhook(_OPERATIONS[self.subresource], f"pods/{self.subresource}") as webhook:
                     self._play(trial, scheduler, webhook)
             return trial.results()

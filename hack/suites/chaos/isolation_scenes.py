@@ -4,11 +4,12 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from hack.suites.chaos.hanging_writes import HangingWrites
-from hack.suites.chaos.isolation_plays import Unreadable, lag_behind_pods
+from hack.suites.chaos.lagging_watch import LaggingWatch
 from hack.suites.chaos.network_plays import install_queues
 from hack.suites.chaos.network_scenes import Goal, NetworkScene, Row
 from hack.suites.chaos.network_site import Setup, Site
 from hack.suites.chaos.unreadable_kinds import DamagedObject, UnconvertedQueues, UnconvertedWorkloads, install_workloads
+from hack.suites.chaos.unreadable_play import Unreadable
 from hack.suites.chaos.wait_ledger import Isolation
 from testkit.live.kueue import KUEUE_PROFILE
 from testkit.live.quotas import quota_profile
@@ -37,5 +38,8 @@ ISOLATION_SCENES = {
         "Queues are unreadable at the start", Unreadable(UnconvertedQueues, at_start=True), _QUEUES
     ),
     "unreadable_queues": _scene("Queues become unreadable", Unreadable(UnconvertedQueues), _QUEUES),
-    "lagging_watch": _scene("The scheduler lags behind its watch of pods", lag_behind_pods, _THROTTLED),
+    "lagging_pods": _scene("The scheduler lags behind its watch of pods", LaggingWatch("pods"), _THROTTLED),
+    "lagging_nodes": NetworkScene(
+        _THROTTLED, [Row("The same, with its watch of nodes", LaggingWatch("nodes"), Goal.AS_KUBE_SCHEDULER)]
+    ),
 }

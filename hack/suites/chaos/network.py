@@ -22,7 +22,8 @@ from hack.suites.chaos.wait_ledger import Isolation
 LONGEST_WAIT_S = 10.0
 IN_FLIGHT_WAIT_S = 45.0  # the server may still store such a binding until its request times out
 IDLE_REQUESTS_PER_MINUTE = 36
-ISOLATED_WAITS_S = {Goal.ISOLATED: 1.0, Goal.ISOLATED_AT_START: 15.0}
+ISOLATED_WAIT_S = 1.0
+START_WAIT_S = 15.0
 JUDGED = "berth"
 _STARTING = threading.Lock()  # a start takes a whole core, and several would delay the scenes that are playing
 
@@ -75,7 +76,12 @@ def missed_goals(name: str, results: Results, goal: Goal) -> Iterator[str]:
     """Describe each goal that the scheduler *name* has missed."""
     result = results[name]
     if isinstance(result, Isolation):
-        yield from result.missed_goals(ISOLATED_WAITS_S[goal])
+        baseline = results[KUBE_SCHEDULER]
+        assert isinstance(baseline, Isolation)
+        yield from result.missed_goals(
+            wait_goal_s=START_WAIT_S if goal is Goal.ISOLATED_AT_START else ISOLATED_WAIT_S,
+            excused_bindings=len(baseline.wrong_bindings) if goal is Goal.AS_KUBE_SCHEDULER else 0,
+        )
         return
     if isinstance(result, IdleCost):
         if result.requests_per_minute > IDLE_REQUESTS_PER_MINUTE:

@@ -36,14 +36,15 @@ class Isolation(NamedTuple):
     def _wait(self) -> str:
         return "-" if self.longest_wait_s is None else f"{'>' if self.outlasted else ''}{self.longest_wait_s:.1f} s"
 
-    def missed_goals(self, wait_goal_s: float) -> Iterator[str]:
+    def missed_goals(self, wait_goal_s: float, excused_bindings: int = 0) -> Iterator[str]:
         if self.outlasted or (self.longest_wait_s or 0.0) > wait_goal_s:
             yield f"a pod that the fault does not concern waited {self._wait} (goal: at most {wait_goal_s:g} s)"
         if self.recovered_s > RECOVERY_GOAL_S:
             yield f"a pod was not bound within {RECOVERY_GOAL_S:g} s after the fault"
         if self.lost_leases:
             yield f"lost_leases is {self.lost_leases} (goal: at most 0)"
-        yield from self.wrong_bindings
+        if len(self.wrong_bindings) > excused_bindings:
+            yield from self.wrong_bindings
 
 
 class _Pod(NamedTuple):
