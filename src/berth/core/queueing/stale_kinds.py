@@ -34,7 +34,7 @@ from berth.core.framework.protocol_check import implements
 
 _Rule = Callable[[Cluster, PodInfo], bool]
 
-_NEEDED_BY_ALL: Final = frozenset((kinds.NODE, kinds.POD))
+_NEEDED_BY_ALL: Final[frozenset[Kind[Any]]] = frozenset((kinds.NODE, kinds.POD))
 
 # The suffix k8s.io does not identify these groups, because custom resources such as NodeResourceTopology have it too.
 _BUILT_IN_GROUPS: Final = frozenset(("", "apps", "autoscaling", "batch", "policy")) | {

@@ -158,7 +158,8 @@ class Informers:
     def failing_for_s(self, kinds: Iterable[Kind[Any]] = ()) -> dict[str, float]:
         """Return the times for which the watches of nodes, pods and *kinds* have failed, by resource."""
         times_s: dict[str, float] = {}
-        for kind in (NODE, POD, *kinds):  # several APIs have a resource called podgroups
+        shown: list[Kind[Any]] = [NODE, POD, *kinds]
+        for kind in shown:  # several APIs have a resource called podgroups
             times_s[kind.plural] = max(times_s.get(kind.plural, 0.0), self._reflectors[kind].failing_for_s)
         return times_s
 

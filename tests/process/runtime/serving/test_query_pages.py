@@ -12,7 +12,7 @@ from multidict import CIMultiDict
 from testkit.builders import storage
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.running_process import running
-from testkit.fakes.cluster_api import ClusterApi
+from testkit.fakes.cluster_api import NAMESPACES, ClusterApi, refusing
 from testkit.fakes.reviews import ACCESS_REVIEWS, FakeApi, pace
 from testkit.fakes.virtual_time import in_virtual_time
 from testkit.live.manifests import a_node, a_pod
@@ -21,6 +21,7 @@ from testkit.live.pending_causes import CAUSES, PendingCause
 from berth.api.json_objects import JsonObject
 from berth.core.dry_runs import DryRunScheduler
 from berth.core.framework.preemption import pods_by_priority
+from berth.kube.errors import ServerError
 from berth.process.runtime.serving import query_pages
 from berth.process.runtime.serving.authentication import ANONYMOUS, User
 from berth.process.runtime.serving.authorization import ADMINISTRATORS, Authorizer
@@ -110,6 +111,18 @@ async def test_each_refusal_has_its_status() -> None:
         reviews.allows()
         assert await status(user=ANONYMOUS) == 403
         assert await asyncio.gather(*(status() for _ in range(MOST_QUESTIONS + 1))) == [404] * MOST_QUESTIONS + [429]
+
+
+@in_virtual_time
+async def test_a_leader_that_lacks_a_kind_gives_no_incomplete_answer_or_dump() -> None:
+    authorizer = Authorizer(FakeApi(), pace(), always_allow=["*"], allowed_ttl_s=0, denied_ttl_s=0)
+    api = ClusterApi()
+    api.serve_namespaces()
+    api.fault = refusing(ServerError(500), ("GET", NAMESPACES))
+    async with running(api) as it:
+        await it.process.informers.sync()
+        request = Request(method="GET", path="/dump", query={}, headers=CIMultiDict(), tls=None, user=ADMIN)
+        assert (await QueryPages(it.process, authorizer, "1.37").answer(request)).status == 503
 
 
 @pytest.mark.parametrize("may_list_claims", [True, False])
