@@ -1,7 +1,7 @@
 """The same requests to kube-apiserver and to the embedded server get the same answers.
 
-The requests are in `testkit.sandbox.same_answers`. Uids, times, versions and generated names are normalized. Everything
-else has to be identical.
+The requests are in `testkit.sandbox.same_answers`. Uids, times, versions, generated names and the internals of Go
+and etcd are normalized. Everything else has to be identical.
 """
 
 import json
@@ -22,9 +22,12 @@ _ALIKE = (
     (re.compile(r"(in object meta: |in record \(|current: )\d+"), r"\1VERSION"),
     (re.compile(r"\bm-[a-z0-9]{5}\b"), "m-GENERATED"),
     (re.compile(r'"\d+s"'), '"AGE"'),
+    (re.compile(r"Key: /registry/"), "Key: /"),  # etcd's prefix, which only some versions print
+    (re.compile(r"scheme\.go:\d+"), "scheme.go:LINE"),
 )
 
-_GO_DIFFERENCE = "(allow it to be set to 1 if it was previously negative)\n"  # what follows compares two Go structs
+# What follows compares two Go structs. Newer versions first name more fields that a pod's update may change.
+_GO_DIFFERENCE = "(allow it to be set to 1 if it was previously negative)"
 
 
 def alike(text: str) -> str:

@@ -25,6 +25,7 @@ from berth.simulated.apiserver.kinds import errors
 from berth.simulated.apiserver.kinds.catalogue import built_in
 from berth.simulated.apiserver.kinds.errors import quote
 from berth.simulated.apiserver.kinds.routes import Route, resolve
+from berth.simulated.apiserver.kinds.server_behaviours import ServerBehaviour, has_behaviour
 from berth.simulated.apiserver.storage.admission import DefaultAdmission
 from berth.simulated.apiserver.storage.bootstrap import create_system_objects
 from berth.simulated.apiserver.storage.custom_resources import CustomResources
@@ -120,8 +121,8 @@ class EmbeddedApiServer:
         self._custom = CustomResources(self.registry)
         self._reaper = NamespaceReaper(self.registry)
         self._discovery = DiscoveryEndpoints(table, self.options.minor)
-        self._verbs = Verbs(self.registry)
-        self._pods = PodActions(self.registry)
+        self._verbs = Verbs(self.registry, self.options.minor)
+        self._pods = PodActions(self.registry, self.options.minor)
         self._watchers: set[Watcher] = set()
         self._runner: web.ServerRunner | None = None
         self._listener: _Listener | None = None
@@ -184,13 +185,19 @@ class EmbeddedApiServer:
         except web.HTTPRequestEntityTooLarge:
             return _json(413, encode(errors.too_large(_MAX_BODY_BYTES).status()))
         except errors.NotServedError:
-            return web.Response(status=404, text="404 page not found\n")
+            return self._unknown_path()
         except Exception as error:
             if isinstance(error, ConnectionError):
                 raise
             _LOG.exception("request failed", extra={"path": request.path})
             failure = errors.StatusError(500, "InternalError", f"Internal error occurred: {error}")
             return _json(500, encode(failure.status()))
+
+    def _unknown_path(self) -> web.Response:
+        message = "404 page not found"
+        if has_behaviour(self.options.minor, ServerBehaviour.STATUS_FOR_UNKNOWN_PATHS):
+            return _json(404, encode(errors.StatusError(404, "NotFound", message).status()))
+        return web.Response(status=404, text=f"{message}\n")
 
     async def _dispatch(self, request: web.BaseRequest) -> web.StreamResponse:
         path, _, query_text = request.raw_path.partition("?")

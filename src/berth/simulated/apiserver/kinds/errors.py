@@ -55,7 +55,7 @@ class StatusError(Exception):
 
 
 class NotServedError(Exception):
-    """The path is unknown. As in kube-apiserver, the response is plain text."""
+    """The path is unknown. The form of the response depends on the version of Kubernetes."""
 
 
 class FieldError:

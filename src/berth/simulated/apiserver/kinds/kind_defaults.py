@@ -20,6 +20,7 @@ from berth.simulated.apiserver.kinds.rules import (
     qualified_name_faults,
     resource_list_faults,
 )
+from berth.simulated.apiserver.kinds.server_behaviours import ServerBehaviour, has_behaviour
 from berth.simulated.controllers.cron_job import parsed
 
 _EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
@@ -365,10 +366,12 @@ IMMUTABLE: Final[dict[str, tuple[tuple[str, ...], ...]]] = {
 }
 
 
-def change_faults(kind: str, old: JsonObject, new: JsonObject) -> list[FieldError]:
+def change_faults(minor: str, kind: str, old: JsonObject, new: JsonObject) -> list[FieldError]:
     """Find changes to immutable fields."""
     changed = [path for path in IMMUTABLE.get(kind, ()) if _at(old, path) not in (None, _at(new, path))]
     if kind == "PriorityClass":
+        if has_behaviour(minor, ServerBehaviour.INVALID_PRIORITY_CHANGE):
+            return [errors.invalid_value(".".join(path), _at(new, path), "field is immutable") for path in changed]
         return [errors.forbidden_field(".".join(path), "may not be changed in an update.") for path in changed]
     return [immutable(".".join(path)) for path in changed]
 

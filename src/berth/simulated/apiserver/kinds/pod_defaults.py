@@ -12,12 +12,14 @@ from typing import Final
 
 from berth.api.json_objects import JsonObject, items, section
 from berth.api.pod_templates import complete_container_requests, complete_pod_level_requests
+from berth.simulated.apiserver.kinds.disabled_features import is_on
 from berth.simulated.apiserver.kinds.quantities import amount, canonical
 
 CONTAINER_LISTS: Final = ("initContainers", "containers", "ephemeralContainers")
 _TOLERATION_S: Final = 300  # kube-apiserver's default for the two taints below
 _NODE_PROBLEMS: Final = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 _PROBES: Final = ("livenessProbe", "readinessProbe", "startupProbe")
+_HOOKS: Final = ("postStart", "preStop")
 _FILE_MODE: Final = 0o644
 _FILE_VOLUMES: Final = ("secret", "configMap", "downwardAPI", "projected")
 _TOKEN_LIFE_S: Final = 3600  # kube-apiserver's default for a projected token
@@ -61,7 +63,7 @@ def _complete_container(container: JsonObject) -> None:
             _complete_probe(probe)
     for variable in items(container, "env"):
         _complete_field_reference(section(variable, "valueFrom"))
-    for hook in ("postStart", "preStop"):
+    for hook in _HOOKS:
         _complete_action(section(section(container, "lifecycle"), hook))
 
 
@@ -103,8 +105,8 @@ def _complete_volume(volume: JsonObject) -> None:
         claim.setdefault("volumeMode", "Filesystem")
 
 
-def complete_pod_spec(spec: JsonObject) -> None:
-    """Set the defaults that templates do not get: requests, host ports and tolerations."""
+def complete_pod_spec(spec: JsonObject, minor: str) -> None:
+    """Set the defaults that templates do not get: requests, host ports, tolerations and the probes' protocol."""
     if spec["terminationGracePeriodSeconds"] < 0:
         spec["terminationGracePeriodSeconds"] = 1
     spec.setdefault("enableServiceLinks", True)
@@ -114,6 +116,17 @@ def complete_pod_spec(spec: JsonObject) -> None:
             for port in items(container, "ports"):
                 port.setdefault("hostPort", port.get("containerPort"))
     _add_tolerations(spec)
+    if is_on(minor, "H2CContainerProbe"):
+        for container in containers(spec):
+            _set_http_protocol(container)
+
+
+def _set_http_protocol(container: JsonObject) -> None:
+    probes = (section(container, name) for name in _PROBES)
+    hooks = (section(section(container, "lifecycle"), name) for name in _HOOKS)
+    for handler in (*probes, *hooks):
+        if action := handler.get("httpGet"):
+            action.setdefault("protocol", "HTTP1")
 
 
 def add_range_defaults(spec: JsonObject, limit_range: JsonObject) -> None:

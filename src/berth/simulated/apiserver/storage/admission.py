@@ -92,9 +92,8 @@ class DefaultAdmission:
         new = self._completed(resource, old, new)
         if resource.built_in_kind == "DaemonSet":
             new = with_template_generation(old, new)
-        faults = metadata_faults(resource.built_in_kind, new["metadata"]) + change_faults(
-            resource.built_in_kind, old, new
-        )
+        faults = metadata_faults(resource.built_in_kind, new["metadata"])
+        faults += change_faults(self._minor, resource.built_in_kind, old, new)
         if resource.built_in_kind == "Pod":
             if new["spec"] is not old["spec"]:
                 faults += pod_faults(new["spec"]) + pod_change_faults(old["spec"], new["spec"])
@@ -116,7 +115,7 @@ class DefaultAdmission:
                 if field not in spec and field in kept:
                     spec[field] = kept[field]
             complete_spec(spec)
-            complete_pod_spec(spec)
+            complete_pod_spec(spec, self._minor)
         elif (complete := COMPLETE.get(resource.built_in_kind)) is not None:
             complete(own)
         return own
@@ -137,7 +136,7 @@ class DefaultAdmission:
         spec = pod.setdefault("spec", {})
         self._use_runtime_class(name, spec)
         complete_spec(spec)
-        complete_pod_spec(spec)
+        complete_pod_spec(spec, self._minor)
         ranges = self._store.collection(self._table.served("", "v1", "limitranges"))
         for entry in ranges.entries(pod["metadata"]["namespace"]):
             add_range_defaults(spec, entry.obj)

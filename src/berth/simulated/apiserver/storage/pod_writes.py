@@ -20,7 +20,7 @@ from berth.simulated.apiserver.storage.object_registry import (
     check_storage_preconditions,
 )
 from berth.simulated.apiserver.storage.pod_topology_labels import topology_labels
-from berth.simulated.apiserver.storage.store import Key
+from berth.simulated.apiserver.storage.store import Entry, Key
 from berth.simulated.controllers.disruption_budget import covers
 from berth.simulated.controllers.pods import is_ready
 
@@ -39,12 +39,13 @@ class PodWrites:
         clears = is_on(self._pods.minor, "ClearingNominatedNodeNameAfterBinding")
         self._cleared_at_binding = ("nominatedNodeName",) if clears else ()
 
-    def bind(self, key: Key, node_name: str, metadata: JsonObject, *, dry_run: bool = False) -> None:
-        """Assign a pod to a node. *metadata* is the metadata of the Binding object."""
-        pod = self._registry.get(self._pods, key).obj
-        self._check_binding(pod, key, metadata)
-        if not dry_run:
-            self._registry.replace(self._pods, key, self._bound(pod, metadata, node_name))
+    def bind(self, key: Key, node_name: str, metadata: JsonObject, *, dry_run: bool = False) -> Entry:
+        """Assign a pod to a node, and return the stored pod. *metadata* is the metadata of the Binding object."""
+        entry = self._registry.get(self._pods, key)
+        self._check_binding(entry.obj, key, metadata)
+        if dry_run:
+            return entry
+        return self._registry.replace(self._pods, key, self._bound(entry.obj, metadata, node_name))
 
     def _check_binding(self, pod: JsonObject, key: Key, wanted: JsonObject) -> None:
         kept = pod["metadata"]
@@ -74,11 +75,12 @@ class PodWrites:
         status["conditions"] = with_condition(items(status, "conditions"), scheduled, self._registry.now())
         return {**pod, "metadata": kept, "spec": {**pod["spec"], "nodeName": node_name}, "status": status}
 
-    def evict(self, key: Key, options: DeleteOptions) -> None:
+    def evict(self, key: Key, options: DeleteOptions) -> Entry:
+        """Delete a pod unless its disruption budget forbids that, and return the pod's last state."""
         pod = self._registry.get(self._pods, key).obj
         if not _needs_no_budget(pod):
             self._take_from_budget(pod, dry_run=options.dry_run)
-        self._mark_and_delete(key, options)
+        return self._mark_and_delete(key, options)
 
     def _take_from_budget(self, pod: JsonObject, *, dry_run: bool) -> None:
         budgets = [entry.obj for entry in self._budgets_of(pod)]
@@ -108,12 +110,11 @@ class PodWrites:
         entries = self._registry.store.collection(self._budgets).entries(pod["metadata"]["namespace"])
         return [entry for entry in entries if covers(entry.obj)(pod)]
 
-    def _mark_and_delete(self, key: Key, options: DeleteOptions) -> None:
+    def _mark_and_delete(self, key: Key, options: DeleteOptions) -> Entry:
         registry = self._registry
         pod = self._registry.get(self._pods, key).obj
         if options.dry_run:
-            registry.delete(self._pods, key, options)
-            return
+            return registry.delete(self._pods, key, options).entry
         check = options.preconditions
         registry.check_preconditions(self._pods, pod, check)
         condition = {
@@ -126,7 +127,8 @@ class PodWrites:
         status = section(pod, "status")
         conditions = with_condition(items(status, "conditions"), condition, registry.now())
         registry.replace(self._pods, key, {**pod, "status": {**status, "conditions": conditions}})
-        registry.delete(self._pods, key, msgspec.structs.replace(options, preconditions=Preconditions(check.uid, None)))
+        by_uid = msgspec.structs.replace(options, preconditions=Preconditions(check.uid, None))
+        return registry.delete(self._pods, key, by_uid).entry
 
 
 def _needs_no_budget(pod: JsonObject) -> bool:

@@ -9,9 +9,10 @@ from berth.api.json_objects import JsonObject, section, without_nulls
 from berth.simulated.apiserver.kinds import errors
 from berth.simulated.apiserver.kinds.routes import Route
 from berth.simulated.apiserver.kinds.served_resources import ServedResource
+from berth.simulated.apiserver.kinds.server_behaviours import ServerBehaviour, has_behaviour
 from berth.simulated.apiserver.kinds.yaml_values import load_yaml
 from berth.simulated.apiserver.storage.object_registry import DeleteOptions, Preconditions
-from berth.simulated.apiserver.storage.store import Key
+from berth.simulated.apiserver.storage.store import Entry, Key
 
 _DELETE_OPTIONS: Final = ServedResource(group="meta.k8s.io", kind="DeleteOptions", plural="deleteoptions")
 _POLICIES: Final = ("Foreground", "Background", "Orphan")
@@ -139,9 +140,11 @@ def _policy(given: JsonObject, call: Call) -> str:
     return str(policy)
 
 
-def success(details: JsonObject | None = None, code: int = 0) -> JsonObject:
-    """A `metav1.Status` that reports success."""
+def success(minor: str, written: Entry, details: JsonObject | None = None, code: int = 0) -> JsonObject:
+    """A `metav1.Status` that reports the success of a write. *written* is the object's last state."""
     status: JsonObject = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"}
+    if has_behaviour(minor, ServerBehaviour.VERSION_IN_STATUS):
+        status["metadata"]["resourceVersion"] = written.obj["metadata"]["resourceVersion"]
     if details is not None:
         status["details"] = details
     if code:

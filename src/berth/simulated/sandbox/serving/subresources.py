@@ -19,13 +19,13 @@ NOT_HOLLOW: Final = {
     "portforward": "the hollow pods of this sandbox listen on no port",
     "token": "this sandbox issues no tokens",
 }
-_BOUND: Final = encode(success(code=201))
 
 
 class PodActions:
     """Answers the requests to bind and to evict the pods of one registry."""
 
-    def __init__(self, registry: ObjectRegistry) -> None:
+    def __init__(self, registry: ObjectRegistry, minor: str) -> None:
+        self._minor = minor
         self._writes = PodWrites(registry)
 
     def bind(self, call: Call, name: str) -> ApiResponse:
@@ -47,8 +47,8 @@ class PodActions:
         if faults := _target_faults(target):
             text = str(faults[0]) if len(faults) == 1 else f"[{', '.join(map(str, faults))}]"
             raise errors.StatusError(500, "", text)
-        self._writes.bind((call.route.namespace, name), target["name"], metadata, dry_run=call.dry_run)
-        return ApiResponse(201, _BOUND)
+        bound = self._writes.bind((call.route.namespace, name), target["name"], metadata, dry_run=call.dry_run)
+        return ApiResponse(201, encode(success(self._minor, bound, code=201)))
 
     def evict(self, call: Call) -> ApiResponse:
         """Delete a pod unless a disruption budget forbids it.
@@ -61,8 +61,8 @@ class PodActions:
         if name != call.route.name:
             raise errors.bad_request("name in URL does not match name in Eviction object")
         options = options_from(section(eviction, "deleteOptions"), call)
-        self._writes.evict(call.key, options)
-        return ApiResponse(201, _BOUND)
+        evicted = self._writes.evict(call.key, options)
+        return ApiResponse(201, encode(success(self._minor, evicted, code=201)))
 
 
 def _target_faults(target: JsonObject) -> list[errors.FieldError]:

@@ -18,8 +18,9 @@ from berth.simulated.sandbox.serving.lists import Lists, key_of
 class Verbs:
     """Answers the requests to read and write the objects of one registry."""
 
-    def __init__(self, registry: ObjectRegistry) -> None:
+    def __init__(self, registry: ObjectRegistry, minor: str) -> None:
         self.registry = registry
+        self._minor = minor
         self.lists = Lists(registry.store)
 
     def get(self, call: Call) -> ApiResponse:
@@ -96,7 +97,7 @@ class Verbs:
             details["group"] = resource.group
         details["kind"] = resource.plural
         details["uid"] = deletion.entry.obj["metadata"]["uid"]
-        return ApiResponse(200, encode(success(details)))
+        return ApiResponse(200, encode(success(self._minor, deletion.entry, details)))
 
     def delete_collection(self, call: Call) -> ApiResponse:
         """Delete all objects that the request selects."""
