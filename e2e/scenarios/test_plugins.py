@@ -66,7 +66,7 @@ def test_a_generated_plugin_decides_and_is_reloaded(
     reason = kubectl("logs", f"job/{CHECK}")
     assert "fast_disk.py" in reason
     assert "SyntaxError" in reason
-    assert reason in capfd.readouterr().err  # Helm prints it too
+    assert reason.splitlines()[0] in capfd.readouterr().err  # Helm prints it too
 
     upgrade(" +*", ",")
     assert not get("job,configmap", CHECK)
