@@ -166,9 +166,9 @@ class RequestLimiter:
 
     def free_reserves(self, queue: _Queue) -> float:
         """The slots that are free for a lane, as a multiple of the size of a reserve."""
-        reserves = (self._slots() - self.running) / _RESERVE
         if not queue.running:  # each lane always has one slot, from the streams that the session sets aside
             return math.inf
+        reserves = (self._slots() - self.running) / _RESERVE
         if queue.lane is Lane.SCHEDULING:
             return reserves
         limit = SLOW_MESSAGES if queue.overdue else queue.lane.value
@@ -177,7 +177,9 @@ class RequestLimiter:
     def admit(self) -> None:
         """Give the free slots to waiting calls, first in the lane that has no slow calls and the fewest slots."""
         queues = [queue for queue in self._queues.values() if queue.waiting]
-        for queue in sorted(queues, key=lambda each: (each.overdue > 0, each.running)):
+        if len(queues) > 1:
+            queues.sort(key=lambda each: (each.overdue > 0, each.running))
+        for queue in queues:
             while queue.waiting and (call := queue.pop(self.free_reserves(queue))):
                 call.take_slot()
 
