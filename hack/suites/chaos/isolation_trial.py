@@ -14,7 +14,7 @@ from typing import Any
 from hack.suites.chaos.network_site import Site
 from hack.suites.chaos.oracle import Oracle
 from hack.suites.chaos.wait_ledger import CONCERNED, RECOVERY_GOAL_S, Isolation, WaitLedger
-from testkit.live.manifests import IMAGE, a_node, a_pod
+from testkit.live.manifests import IMAGE, a_node, a_pod, a_taint
 from testkit.live.quotas import a_gpu_node, in_namespace
 
 from berth.api.json_objects import JsonObject, merge_patch
@@ -22,6 +22,8 @@ from berth.api.json_objects import JsonObject, merge_patch
 PATIENCE_S = 25  # after the last probe, until the fault ends anyway; longer than any goal
 HOSTNAME = "kubernetes.io/hostname"
 _SMALL_NODE_PODS = 3
+# The site's first pods may use any node. Berth would expect more of them, and delay a binding that fills a node.
+_TAINTS = [a_taint("trial")]
 _PRIORITY_CLASS = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}}
 
 Probe = Callable[["Trial", str], None]
@@ -48,8 +50,9 @@ class Trial:
         site.api.create(_PRIORITY_CLASS | {"value": 1000})
         self.healthy = self.create_application("healthy")["ReplicaSet"]
         for pool in self.schedulers:
-            site.api.create(a_node(f"{pool}-small", cpu="64", pods=_SMALL_NODE_PODS, labels={"pool": pool}))
-            site.api.create(a_gpu_node(f"{pool}-large", 64, pods=500, labels={"pool": pool}))
+            labels = {"pool": pool}
+            site.api.create(a_node(f"{pool}-small", cpu="64", pods=_SMALL_NODE_PODS, labels=labels, taints=_TAINTS))
+            site.api.create(a_gpu_node(f"{pool}-large", 64, pods=500, labels=labels))
 
     def create_application(self, name: str) -> dict[str, JsonObject]:
         """Create a ReplicaSet and a Service, and return them by kind. No controller creates their pods."""
@@ -74,7 +77,12 @@ class Trial:
         """A pod for the scheduler's pool. *fields* go to `a_pod`."""
         small = {"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": [f"{scheduler}-small"]}]}
         preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": small}]}
-        usual = {"cpu": "10m", "nodeSelector": {"pool": scheduler}, "affinity": {"nodeAffinity": preferred}}
+        usual = {
+            "cpu": "10m",
+            "nodeSelector": {"pool": scheduler},
+            "affinity": {"nodeAffinity": preferred},
+            "tolerations": _TAINTS,
+        }
         return a_pod(self.name(prefix), schedulerName=scheduler, terminationGracePeriodSeconds=0, **usual | fields)
 
     def a_replica(self, scheduler: str, replica_set: JsonObject) -> JsonObject:
@@ -139,6 +147,6 @@ def preemptor(trial: Trial, scheduler: str) -> None:
     """Create a full node, and a pod that fits only there. The node's pod ends as soon as it is evicted."""
     node = trial.name("full")
     fields = {"cpu": "1", "nodeSelector": {HOSTNAME: node}}
-    trial.site.api.create(a_node(node, cpu="1"))
+    trial.site.api.create(a_node(node, cpu="1", taints=_TAINTS))
     trial.create_concerned(trial.a_pod(scheduler, "victim", nodeName=node, **fields))
     trial.site.api.create(trial.a_pod(scheduler, "preemptor", priorityClassName="high", **fields))

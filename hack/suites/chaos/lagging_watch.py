@@ -1,13 +1,13 @@
 """The play in which the schedulers read a watch more slowly than its objects change."""
 
 import math
+import re
 from typing import NamedTuple
 
 from hack.suites.chaos.isolation_trial import Trial, trial_on
 from hack.suites.chaos.network_site import START_S, Site
 from hack.suites.chaos.oracle import GRACE_S
 from hack.suites.chaos.wait_ledger import Isolation
-from testkit.drivers.scrapes import Scraped
 from testkit.live.manifests import a_node, a_pod
 from testkit.servers.client import NODES, object_path
 from testkit.servers.throttling_proxy import ThrottlingProxy
@@ -19,12 +19,12 @@ _READ_BYTES_PER_S = 250_000  # a quarter of the changes' rate
 _LEAST_LAG_S = 15  # as long as a lease lasts
 _METRICS_EVERY_S = 5  # the page is large
 _CORDON_S = 8
-_STALLED = "apiserver_watch_cache_stalled_watchers"
+_STALLED = "apiserver_watch_cache_watcher_stalls_total"  # the gauge omits a watch while it reads from the history
 _TERMINATED = "apiserver_terminated_watchers_total"
 
 
 class LaggingWatch(NamedTuple):
-    """An object of *resource* changes until the API server reports each scheduler as a slow reader, and beyond.
+    """An object of *resource* changes until the API server has counted a slow reader for each scheduler.
 
     Then the large nodes are cordoned. A pod arrives each second, and the fault concerns all of them.
     """
@@ -66,10 +66,9 @@ class LaggingWatch(NamedTuple):
 
 
 def count_slow_readers(metrics: str, resource: str) -> float:
-    """The watches that have stalled and are still open. Before Kubernetes 1.38, those that the server has ended."""
+    """How often a watch has stalled and stayed open. Before Kubernetes 1.38, how often the server has ended one."""
     name = _STALLED if _STALLED in metrics else _TERMINATED
-    lines = "".join(line for line in metrics.splitlines(keepends=True) if line.startswith(name))
-    return Scraped(lines).values(name, "resource").get(resource, 0)
+    return sum(map(float, re.findall(rf'^{name}{{.*resource="{resource}"}} (\S+)', metrics, re.MULTILINE)))
 
 
 def _create_pods(trial: Trial) -> None:
