@@ -322,9 +322,10 @@ class Reflector[T: KubeObject]:
             except KubeError as error:
                 self._note_interruption(str(error))
                 self._report_problem("watch" if watching else "list", error)
-                await self._refusal.note_error(error, was_served=self.has_listed)
+                is_absent = isinstance(error, NotFoundError)  # although the discovery has shown the kind
+                await self._refusal.note_error(error, was_served=self.has_listed or is_absent)
                 is_optional = self._resource.is_optional and isinstance(error, ForbiddenError)
-                self._is_dispensable = self._refusal.is_final and (is_optional or isinstance(error, NotFoundError))
+                self._is_dispensable = self._refusal.is_final and (is_optional or is_absent)
                 if self._is_dispensable and is_optional:
                     self._synced.set()
                 self._on_freshness()

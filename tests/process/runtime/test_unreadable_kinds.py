@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 
 import msgspec
 import pytest
+from testkit.builders.devices import a_pod_with
 from testkit.drivers.running_process import a_process, running
 from testkit.fakes.all_kinds_api import AllKindsApi
 from testkit.fakes.cluster_api import LEASES
@@ -14,7 +15,7 @@ from berth.api.meta import OwnerReference
 from berth.api.volcano import GROUP_ANNOTATIONS, MIN_MEMBER_ANNOTATION, NAMESPACES_ANNOTATION, QUEUE_ANNOTATION
 from berth.core.cluster.jobs.group_kinds import JOB, PRIORITY_CLASS, VOLCANO_POD_GROUP
 from berth.core.cluster.reservations.preemptions import SYSTEM_CRITICAL
-from berth.core.cluster.stores.kinds import POD_DISRUPTION_BUDGET, REPLICA_SET, SERVICE, STATEFUL_SET
+from berth.core.cluster.stores.kinds import POD_DISRUPTION_BUDGET, REPLICA_SET, RESOURCE_CLAIM, SERVICE, STATEFUL_SET
 from berth.core.cluster.stores.quota_kinds import VOLCANO_QUEUE
 from berth.core.extending.plugin_class import describe
 from berth.core.extending.watches import watch_kind
@@ -98,10 +99,11 @@ HELD = {
     "ReplicaSets only feed a score": (REPLICA_SET, {}, set()),
     "Services with a hard default spread": (SERVICE, HARD_SPREAD, {"labelled", "replica", "task"}),
     "ReplicaSets with a hard default spread": (REPLICA_SET, HARD_SPREAD, {"replica"}),
-    "ReplicaSets with Volcano's gangs": (REPLICA_SET, TEAMS, set()),
+    "Volcano may make a gang of an unseen ReplicaSet": (REPLICA_SET, TEAMS, {"replica"}),
+    "Berth's operator makes none": (REPLICA_SET, TEAMS | {"groupsForOwners": True}, set()),
     "an unseen Job may ask for a gang": (JOB, TEAMS, {"task"}),
     "Queues": (VOLCANO_QUEUE, TEAMS, {"gpu", "important", "critical-gpu", "queued"}),
-    "PodGroups": (VOLCANO_POD_GROUP, TEAMS, set()),
+    "PodGroups": (VOLCANO_POD_GROUP, TEAMS, {"queued"}),
     "PriorityClasses": (PRIORITY_CLASS, TEAMS, set()),
     "disruption budgets": (POD_DISRUPTION_BUDGET, {}, set()),
 }
@@ -118,7 +120,7 @@ async def test_only_the_pods_that_need_the_kind_wait_and_the_metrics_count_them(
         assert {pod.metadata.name for pod in PODS} - it.api.placements().keys() == held
         assert series(it, "berth_watch_held_pods") == ({kind.plural: len(held)} if held else {})
         assert series(it, "berth_watch_failing_seconds").keys() == {kind.plural}
-        if kind is VOLCANO_QUEUE:
+        if kind in (VOLCANO_QUEUE, VOLCANO_POD_GROUP):
             it.api.put(VOLCANO_QUEUE, "other", spec={"weight": 1})
         it.api.repair()
         await asyncio.sleep(25)
@@ -164,7 +166,6 @@ READINESS = {
     "a required kind is forbidden": (SERVICE, FORBIDDEN, False),
     "an optional kind fails": (JOB, BROKEN, True),
     "an optional kind is forbidden": (JOB, FORBIDDEN, True),
-    "a kind was removed after the discovery": (VOLCANO_QUEUE, NotFoundError(404, "NotFound"), True),
 }
 
 
@@ -183,6 +184,47 @@ async def test_only_a_missing_required_kind_makes_a_replica_unready_and_delays_i
         api.repair()
         await asyncio.sleep(25)
         assert it.process.is_ready
+
+
+@in_virtual_time
+async def test_a_kind_that_was_removed_after_the_discovery_counts_as_unserved_after_ten_seconds():
+    async with unreadable(VOLCANO_QUEUE, error=NotFoundError(404, "NotFound"), **TEAMS) as it:
+        it.api.add(a_pod(requests={GPU: "1"}))
+        await asyncio.sleep(1)
+        assert (it.process.is_ready, it.api.placements()) == (False, {})
+        await asyncio.sleep(5)
+        assert (it.process.is_ready, it.api.placements()) == (True, {"web": "n1"})
+
+
+@in_virtual_time
+async def test_a_queue_keeps_its_limit_while_the_groups_of_its_running_members_are_unlisted():
+    api = an_api(**TEAMS)
+    api.put(VOLCANO_QUEUE, "team", spec={"capability": {GPU: "4"}, "weight": 1})
+    api.put(VOLCANO_POD_GROUP, "g", "default", spec={"queue": "team", "minMember": 1})
+    api.add(a_pod("member", on="n1", requests={GPU: "4"}, annotations={GROUP_ANNOTATIONS[0]: "g"}))
+    api.add(a_pod("new", requests={GPU: "4"}, annotations={QUEUE_ANNOTATION: "team"}))
+    async with unreadable(VOLCANO_POD_GROUP, api, **TEAMS):
+        assert api.placements().keys() == {"member"}
+
+
+@in_virtual_time
+async def test_a_gang_is_not_evicted_while_its_class_is_forbidden():
+    api = an_api(**TEAMS)
+    api.put(PRIORITY_CLASS, "high", value=1000)
+    api.put(VOLCANO_POD_GROUP, "g", "default", spec={"minMember": 1, "priorityClassName": "high"})
+    api.add(a_pod("member", on="n1", cpu="8", annotations={GROUP_ANNOTATIONS[0]: "g"}))
+    api.add(a_pod("preemptor", cpu="1", priority=10))
+    async with unreadable(PRIORITY_CLASS, api, error=FORBIDDEN, **TEAMS):
+        assert api.placements().keys() == {"member"}
+
+
+@in_virtual_time
+async def test_a_pod_that_is_gated_for_an_unseen_claim_is_counted_and_gets_no_condition():
+    async with unreadable(RESOURCE_CLAIM) as it:
+        it.api.add(a_pod_with("absent"))
+        await asyncio.sleep(45)
+        assert series(it, "berth_watch_held_pods") == {"resourceclaims": 1}
+        assert not it.api.writes_to("/pods/web/status")
 
 
 @in_virtual_time

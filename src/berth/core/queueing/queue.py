@@ -69,7 +69,6 @@ from berth.core.queueing.requeue_on_event import RequeueOnEvent
 from berth.core.queueing.stale_kinds import StaleKinds
 from berth.core.queueing.sub_queues import ACTIVE, ATTEMPT_FAILED, BACKOFF, GATED, UNSCHEDULABLE, SubQueues
 from berth.core.queueing.transitions import Transitions
-from berth.core.search.condition_reasons import WAITING_FOR_WATCH
 
 __all__ = ["ACTIVE", "BACKOFF", "UNSCHEDULABLE", "QueueError", "SchedulingQueue"]
 
@@ -334,10 +333,6 @@ class SchedulingQueue:
             yield self._pods_of(entry), self._held.get(entry, ())
         for pods in self.reports.deferred_pods():
             yield [pod for pod in pods if self.place_of(pod.key)], ()
-        for entry in self.entries():  # a pod that is gated for an unseen object, such as its claim, is never popped
-            reasons = [condition.reason for condition in entry.pod.status.conditions]
-            if WAITING_FOR_WATCH.name in reasons or (entry.gated and not reasons):
-                yield entry.members, ()
 
     def _pods_of(self, entry: QueueEntry) -> Sequence[PodInfo]:
         return [each.info for each in self.groups.members_of(entry)] if isinstance(entry, GroupEntry) else entry.members

@@ -4,12 +4,13 @@ A kind is *stale* if its watch was interrupted, or if it has never been listed. 
 of that kind could forbid the pod's placement. For example, while the watch of PersistentVolumes is interrupted, a pod
 with a claim is *held*, and a pod without volumes is scheduled. A kind that only feeds a score holds no pod.
 
-The rules must not rely on the absence of a stale object, because it may have been created unseen. A plugin can replace
-the rules below with its own (`SelectiveLookups`). A kind without any rule is needed by all pods of the profiles that
-watch it.
+An object may have been created unseen, so its absence from the cache proves nothing. A plugin can replace the rules
+below with its own (`SelectiveLookups`). A kind without any rule is needed by all pods of the profiles that watch it.
+
+An eviction also needs the kinds that could protect its victims: disruption budgets, tenant queues, and their groups.
 
 A system-critical pod needs no custom resource, because that pod may serve the resource's conversion webhook. That does
-not apply to a pod with devices: any tenant can name such a priority, and the pod could exceed its queue's limit.
+not apply to a pod with devices, because any tenant can make a pod system-critical, and so exceed a limit of devices.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -25,7 +26,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.preemptions import SYSTEM_CRITICAL
 from berth.core.cluster.stores import kinds
 from berth.core.cluster.stores.objects import Kind
-from berth.core.cluster.stores.quota_kinds import ELASTIC_QUOTA, VOLCANO_QUEUE
+from berth.core.cluster.stores.quota_kinds import DEFAULT_CLASSES, ELASTIC_QUOTA, VOLCANO_QUEUE
 from berth.core.cluster.table.volumes import claims_of
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.framework.interface import Lookups, SelectiveLookups, StaleRule
@@ -98,7 +99,8 @@ def _names_built_in_group(_cluster: Cluster, pod: PodInfo) -> bool:
     return pod.pod.spec.scheduling_group is not None
 
 
-def _may_join(form: Form, cluster: Cluster, pod: PodInfo) -> bool:
+def may_join(form: Form, cluster: Cluster, pod: PodInfo) -> bool:
+    """Return True if a pod names a group of this *form*, or may join the group of its Job or StatefulSet."""
     if CUSTOM_FORMS[form].name_in(pod.pod.metadata):
         return True
     if form is not Form.VOLCANO or not cluster.groups.owners_group_of(pod.pod):
@@ -134,9 +136,9 @@ _DEVICE_RULES: Final[Mapping[str, _Rule]] = {
 _GROUP_RULES: Final[Mapping[str, _Rule]] = {
     group_kinds.POD_GROUP.name: _names_built_in_group,
     group_kinds.COMPOSITE_POD_GROUP.name: _names_built_in_group,
-    group_kinds.PRIORITY_CLASS.name: partial(_may_join, Form.VOLCANO),
+    group_kinds.PRIORITY_CLASS.name: partial(may_join, Form.VOLCANO),
     group_kinds.SUCCEEDED_POD.name: _is_member,
-    **{row.kind.name: partial(_may_join, form) for form, row in CUSTOM_FORMS.items()},
+    **{row.kind.name: partial(may_join, form) for form, row in CUSTOM_FORMS.items()},
 }
 _RULES: Final[Mapping[str, _Rule]] = {
     **{kind.name: _has_volumes for kind in _VOLUME_KINDS},
@@ -148,6 +150,7 @@ _RULES: Final[Mapping[str, _Rule]] = {
     HYPER_NODE.name: _is_member,
     kinds.NAMESPACE.name: _meets_namespace_selector,
     kinds.POD_DISRUPTION_BUDGET.name: _never,
+    DEFAULT_CLASSES.name: _never,
 }
 _QUOTA_KINDS: Final = (ELASTIC_QUOTA.name, VOLCANO_QUEUE.name)
 JOB_KINDS: Final = frozenset((*_GROUP_RULES, *_QUOTA_KINDS))

@@ -1,10 +1,14 @@
-"""`TakeOver` says when a new leader must rebuild, from the running jobs, what the previous leader kept in memory."""
+"""`TakeOver` says when a new leader must restore the previous leader's nominations, reservations and evictions.
+
+The leader derives these from the pods, their groups and their tenant queues. It can begin to lead while groups or
+queues are unreadable, so it repeats the work when one of those kinds arrives. Each such pass is a *round*.
+"""
 
 from berth.core.queueing.stale_kinds import JOB_KINDS, StaleKinds
 
 
 class TakeOver:
-    """A leader can begin before it has seen all pod groups and tenant queues, so a takeover may need several rounds."""
+    """Tracks which kinds of groups and queues no round has seen yet."""
 
     def __init__(self, stale: StaleKinds) -> None:
         self._stale = stale

@@ -1,7 +1,9 @@
 """Watches the kinds that the core needs, and passes each change to it as an event.
 
-Scheduling needs the first lists of nodes and pods. It waits for those of the other kinds only while they make progress,
-and for five more seconds. A kind that is still *missing* then counts as stale, so it holds only the pods that need it.
+A kind is *unserved* if the API server lacks it, and then counts as empty. A served kind is *missing* until its first
+list is complete. Once nodes and pods are listed, scheduling waits five seconds for the missing kinds, and waits again
+if one of them has delivered more objects meanwhile. A kind that is still missing then counts as *stale*, like one whose
+watch was interrupted, so it holds only the pods that need it.
 
 Source: k8s pkg/scheduler/eventhandlers.go, ``addAllEventHandlers``.
 """

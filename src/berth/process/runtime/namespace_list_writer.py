@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from berth.core.cluster.jobs.group_kinds import PRIORITY_CLASS, default_priority
+from berth.core.cluster.stores.quota_kinds import DEFAULT_CLASSES, default_priority
 from berth.core.scheduler import Scheduler
 from berth.kube.clock import Clock
 from berth.kube.errors import ForbiddenError, KubeError, NotFoundError
@@ -70,7 +70,7 @@ class NamespaceListWriter:
     async def run(self) -> None:
         """Run until cancelled."""
         self._quotas.spec_changes.follow(self.wake)
-        self._objects.feed(PRIORITY_CLASS).follow(self.wake)
+        self._objects.feed(DEFAULT_CLASSES).follow(self.wake)
         while True:
             self._is_idle = not self._is_needed()
             if not self._is_idle and await self._finds_list():

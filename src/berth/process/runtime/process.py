@@ -10,9 +10,8 @@ import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from berth.core.cluster.jobs.group_kinds import PRIORITY_CLASS
 from berth.core.cluster.stores.objects import Kind
-from berth.core.cluster.stores.quota_kinds import ELASTIC_QUOTA, VOLCANO_QUEUE
+from berth.core.cluster.stores.quota_kinds import DEFAULT_CLASSES, ELASTIC_QUOTA, VOLCANO_QUEUE
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.options import RunOptions
 from berth.core.config.versions import unserved_version
@@ -163,7 +162,8 @@ class Process:
         self._namespace_list.wake_if_idle()
 
     def _may_list_namespaces(self) -> bool:
-        return self.leadership.is_leader() and self.informers.has_listed((ELASTIC_QUOTA, VOLCANO_QUEUE, PRIORITY_CLASS))
+        sources = ELASTIC_QUOTA, VOLCANO_QUEUE, DEFAULT_CLASSES
+        return self.leadership.is_leader() and self.informers.has_listed(sources)
 
     def _may_save_usage(self) -> bool:
         return self.leadership.is_certain() and self.informers.has_listed(self.scheduler.dry_runs().quotas.usage_kinds)

@@ -25,12 +25,14 @@ from berth.core.batch.reclaim.shortfall import awaits_only_victims, may_preempt
 from berth.core.batch.reservations.starvation.quota_reservations import QuotaReservations
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.jobs.group import Group
-from berth.core.cluster.jobs.group_kinds import JOB, PRIORITY_CLASS, default_priority
+from berth.core.cluster.jobs.group_kinds import JOB, VOLCANO_POD_GROUP
+from berth.core.cluster.jobs.group_specs import Form
 from berth.core.cluster.jobs.needed_members import needed_members, needed_of_tree
 from berth.core.cluster.jobs.segments import has_segments
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stores.device_claims import DeviceQuota
 from berth.core.cluster.stores.objects import Kind
+from berth.core.cluster.stores.quota_kinds import DEFAULT_CLASSES, default_priority
 from berth.core.config.plugin_args import CapacitySchedulingArgs
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
@@ -47,7 +49,7 @@ from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedul
 from berth.core.framework.traits import Traits
 from berth.core.plugins.default_preemption import DefaultPreemption
 from berth.core.plugins.helpers.hints import OWN_CHANGES, before_and_after, queue_if
-from berth.core.queueing.stale_kinds import may_have_devices
+from berth.core.queueing.stale_kinds import may_have_devices, may_join
 
 
 class CapacityScheduling:
@@ -75,10 +77,20 @@ class CapacityScheduling:
 
     def kinds(self) -> Sequence[Kind[Any]]:
         of_queues = filter(None, (self._reader.kind, self._reader.link_kind))
-        return (*of_queues, JOB, PRIORITY_CLASS, *self._reclaim.kinds())
+        return (*of_queues, JOB, DEFAULT_CLASSES, *self._reclaim.kinds())
 
     def stale_rules(self) -> Mapping[Kind[Any], StaleRule]:
-        return {self._reader.kind: self._needs_queues}
+        return {self._reader.kind: self._needs_queues, VOLCANO_POD_GROUP: self._needs_pod_groups}
+
+    def _needs_pod_groups(self, pod: PodInfo) -> bool:
+        """Return True if a PodGroup may name the pod's queue, or if the usage of that queue is unknown.
+
+        Without any PodGroup in the cache, the running members that Berth has not placed count toward wrong queues.
+        """
+        cluster = self._cluster
+        if may_join(Form.VOLCANO, cluster, pod) or (may_have_devices(pod) and cluster.groups.owners_group_of(pod.pod)):
+            return True
+        return not cluster.objects.version(VOLCANO_POD_GROUP) and self._quotas.has_or_names_queue(pod.pod)
 
     def _needs_queues(self, pod: PodInfo) -> bool:
         """Return True if a pod must wait while the queues cannot be read.

@@ -22,11 +22,8 @@ CUSTOM_POD_GROUP: Final = Kind(
 VOLCANO_POD_GROUP: Final = Kind(
     "PodGroup.scheduling.volcano.sh", volcano.VolcanoPodGroup, volcano.GROUP_VERSION, "podgroups", may_come_later=True
 )
-# An RBAC role that a user wrote may not allow reading the next three kinds. These messages state the consequences.
-_UNSEEN_CLASSES: Final = "the class of a PodGroup has no effect, and the namespaces of new queues are not protected"
-PRIORITY_CLASS: Final = Kind(
-    "PriorityClass", PriorityClass, "scheduling.k8s.io/v1", "priorityclasses", if_forbidden=_UNSEEN_CLASSES
-)
+PRIORITY_CLASS: Final = Kind("PriorityClass", PriorityClass, "scheduling.k8s.io/v1", "priorityclasses")
+# An RBAC role that a user wrote may not allow reading Jobs and DaemonSets. These messages state the consequences.
 _UNSEEN_OWNERS: Final = "their pods do not wait for the PodGroup that they ask for"
 _UNSEEN_JOBS: Final = (
     f"{_UNSEEN_OWNERS}, their first pods may choose a rack that is too small, "
@@ -52,11 +49,6 @@ def owner_of(objects: Objects, meta: ObjectMeta) -> Any:
             owner = objects.get(kind, reference.name, meta.namespace)
             return owner if owner and owner.metadata.uid == reference.uid else None
     return None
-
-
-def default_priority(objects: Objects) -> int:
-    """Return the priority of a pod that names no class. Of several default classes, the API server uses the lowest."""
-    return min((each.value for each in objects.list(PRIORITY_CLASS) if each.global_default), default=0)
 
 
 def built_in_kinds(

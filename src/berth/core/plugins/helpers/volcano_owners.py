@@ -52,11 +52,10 @@ def awaited_group_status(cluster: Cluster, pod: Pod, now_s: float) -> Status:
 def has_unseen_owner(cluster: Cluster, kind: Kind[Any], info: PodInfo) -> bool:
     """Return True if a pod without a group has a controller of *kind* that is not cached, and may ask for a gang.
 
-    Few Deployments and DaemonSets are gangs, so these count only if the pod names Volcano's scheduler. Otherwise one
-    unreadable ReplicaSet would stop every rollout.
+    Berth's operator makes gangs only of Jobs and StatefulSets, whereas Volcano's controller manager takes any owner.
     """
     pod = info.pod
-    if not (kind.name in OWNER_VERSIONS or pod.spec.scheduler_name == SCHEDULER_NAME) or cluster.group_of(pod):
+    if (cluster.groups.groups_for_owners and kind.name not in OWNER_VERSIONS) or cluster.group_of(pod):
         return False
     named = kind.group_version, kind.name
     is_owned = any(each.controller and (each.api_version, each.kind) == named for each in pod.metadata.owner_references)

@@ -61,8 +61,19 @@ class HeldPods:
             self._reporting = self._tasks.start(self._report_while_stale())
 
     def counts(self) -> Counter[str]:
-        """Return the number of held pods, by the resource that they wait for."""
-        held = {pod.uid: kind for pod, kind in self._held()} if self._stale.since_s else {}
+        """Return the number of held pods, by the resource that they wait for.
+
+        Unlike the reports, this includes the pods that may be gated for an unseen object, such as their ResourceClaim.
+        If that object does not exist, nothing would replace a condition that names the watch.
+        """
+        if not self._stale.since_s:
+            return Counter()
+        held = {pod.uid: kind for pod, kind in self._held()}
+        for entry in self._core.queue.entries():
+            reasons = [condition.reason for condition in entry.pod.status.conditions]
+            may_be_held = WAITING_FOR_WATCH.name in reasons or (entry.gated and not reasons)
+            if may_be_held and (kind := self._stale.needed_by(entry.members)):
+                held.setdefault(entry.uid, kind)
         return Counter(kind.plural for kind in held.values())
 
     async def _report_while_stale(self) -> None:

@@ -73,7 +73,7 @@ class QueryPages:
         if request.method != "GET":
             return status_response(405, f"want GET, got {request.method}")
         if not (self._process.leadership.is_leader() and self._process.is_ready):  # a missing kind would mislead
-            return status_response(503, "this replica does not lead, or has not read the cluster yet")
+            return status_response(503, "this replica does not lead, or has not listed all kinds of objects yet")
         pages = {"explain": self._explain, "queues": self._queues, "dump": self._dump, "ui": self._ui}
         page = pages[request.path.split("/")[1]]
         try:
