@@ -161,6 +161,13 @@ async def test_a_healthy_backlog_is_bound_in_parallel_beside_many_slow_namespace
 
 
 @in_virtual_time
+async def test_healthy_namespaces_do_not_queue_for_trials_beside_namespaces_that_are_known_to_be_slow():
+    it = a_dispatcher(ScriptedApi(takes_s=lambda sent: max(0.1, hangs(sent))))
+    async with beside(it, (bind(it, f"app{n}x-0", f"slow{n % 20}") for n in range(200)), every_s=0.02):
+        assert await seconds(asyncio.gather(*(bind(it, "web-0", f"healthy{n}") for n in range(20)))) < 0.6
+
+
+@in_virtual_time
 async def test_hanging_messages_leave_slots_for_24_parallel_bindings():
     api = ScriptedApi(takes_s=hangs)
     it = a_dispatcher(api)

@@ -4,7 +4,8 @@ An HTTP/2 connection has about 68 *slots*: the streams that the watches and the 
 it hangs only after it has taken a slot. So the fewer slots are free, the fewer calls may take one:
 
 - While more than 16 are free, any call may. Namespaces take turns, and one without a running call goes first.
-- The next 8 are a reserve for a workload that has no running call, or whose last call was fast.
+- The next 8 are a reserve for a workload that has no running call, or whose last call was fast. A slow namespace with
+  running calls leaves 4 of them to others.
 - The last 8 are a reserve for *trials*: the first call of a namespace that is not known to be slow, the newest first.
   One trial runs at a time. If it hangs, the waiting namespaces that came before it count as slow too, so that a burst
   from 200 of them costs only a few trials. A namespace whose last call was fast needs no trial for 4 of these slots.
@@ -113,6 +114,8 @@ class _Queue:
         namespaces: Iterable[_Namespace] = ()
         if reserves > 1:
             namespaces = chain((each for each in self.waiting if not each.running), self.waiting)
+            if reserves <= 1 + 1 / 2 and self.overdue:
+                namespaces = (each for each in namespaces if not (each.is_slow and each.running))
         elif reserves > 1 / 2 and self.overdue:
             namespaces = (each for each in self.waiting if each.is_slow is False)
         for namespace in namespaces:
