@@ -222,7 +222,7 @@ def test_all_pods_of_any_release_are_spared(installed):
     values = "--set=podGroups.coscheduling=true,packing.moves.enabled=true,serviceAccount.create=false"
     text = helm.render(CHART, "other", "default", values, "--kube-version=1.37.0", "--api-versions=apps/v1/Deployment")
     workloads = [each for each in yaml.safe_load_all(text) if each["kind"] in ("Deployment", "Job", "CronJob")]
-    assert len(workloads) == 4
+    assert len(workloads) == 5
     for each in workloads:
         template = each["spec"].get("jobTemplate", each)["spec"]["template"]
         assert installed.scheduler_of(with_metadata(template, name="own"), "default") == DEFAULT
