@@ -22,13 +22,13 @@ USER = "system:kube-scheduler"
 EXAMPLE = DOCS.parent / "examples" / "plugins" / "closed_zones" / "closed_zones.py"
 
 
-def test_a_missing_permission_names_the_plugin(envtest_assets, tmp_path, request):
+def test_a_missing_permission_names_the_plugin_and_holds_only_its_profile(envtest_assets, tmp_path, request):
     plane = ControlPlane(envtest_assets)
     plane.add_user(USER)
     with plane:
         scene = Scene(RealCluster(plane), tmp_path)
         request.addfinalizer(scene.close)
-        scene.create(a_node("node"), a_pod("web"))
+        scene.create(a_node("node"), a_pod("web"), a_pod("zoned", schedulerName="zoned"))
         shutil.copy(EXAMPLE, scene.folder)
         zoned = {"schedulerName": "zoned", "plugins": {"multiPoint": {"enabled": names("ClosedZones")}}}
         config = a_document(
@@ -37,8 +37,10 @@ def test_a_missing_permission_names_the_plugin(envtest_assets, tmp_path, request
         berth = scene.start_scheduler(
             f"--plugin-dir={scene.folder}", config=config, kubeconfig=plane.kubeconfig_for(USER)
         )
-        berth.wait_log("the plugin ClosedZones needs the permission to list and watch configmaps; no profile schedules")
-        assert scene.pending() == {"web"}
+        berth.wait_log("the plugin ClosedZones needs the permission to list and watch configmaps; the pods that depend")
+        berth.wait_log("not listed yet")
+        scene.bound("web")
+        assert scene.pending() == {"zoned"}
 
 
 def test_the_example_works_with_the_printed_roles(real_scene: Scene, capsys, request) -> None:
