@@ -1,7 +1,10 @@
 """Limits the writes in flight, so that a webhook that hangs for some of them delays no others.
 
-An HTTP/2 connection has about 68 *slots*: the streams that the watches and the lease do not need. A write shows that
-it hangs only after it has taken a slot. So the fewer slots are free, the fewer calls may take one:
+A *call* is one write with its retries. It is *slow* if it takes longer than `SLOW_AFTER_S`, and otherwise *fast*. A
+*workload* is the objects whose names differ only in a generated suffix, such as the pods of one Deployment.
+
+An HTTP/2 connection has about 68 *slots*: the streams that the watches and the lease do not need. A call shows that it
+hangs only after it has taken a slot. So the fewer slots are free, the fewer calls may take one:
 
 - While more than 16 are free, any call may. Namespaces take turns, and one without a running call goes first.
 - The next 8 are a reserve for a workload that has no running call, or whose last call was fast. A slow namespace with
@@ -10,8 +13,9 @@ it hangs only after it has taken a slot. So the fewer slots are free, the fewer 
   One trial runs at a time. If it hangs, the waiting namespaces that came before it count as slow too, so that a burst
   from 200 of them costs only a few trials. A namespace whose last call was fast needs no trial for 4 of these slots.
 
-Each operation, such as binding or deleting, is judged separately. Status messages and events only inform users. They
-leave the last 8 slots alone, and each `Lane` of them has a small limit, whose last 4 slots follow the rules above.
+Each operation, such as binding or deleting, is judged separately. Status messages and events only inform users, so
+they never take the last 8 slots. Each of the two also has a small limit of its own (see `Lane`), which includes the
+same two reserves, with 2 slots each.
 
 A healthy namespace can still wait for hanging calls if it begins amid a burst of new slow namespaces. So can a healthy
 workload in a slow namespace, if slow workloads have taken the first reserve, and so can a message.
