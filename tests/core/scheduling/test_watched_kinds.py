@@ -52,6 +52,7 @@ AS_KUBE_SCHEDULER = {
 REJECT_NO_POD = {
     ("CapacityScheduling", "Job"): "its start time orders the pending pods",
     ("CapacityScheduling", "PodDisruptionBudget"): "budgets choose among victims",
+    ("CapacityScheduling", "PriorityClass/optional"): "the default priority matters only while queues are stale",
     ("DefaultPreemption", "PodDisruptionBudget"): "budgets choose among victims",
     ("NetworkTopology", "Job"): "its size chooses among racks",
 }
