@@ -41,7 +41,7 @@ class Warnings:
                         self._followers[file] = subprocess.Popen(command, stdout=output)
 
     def follow_again(self, node: str) -> None:
-        """Copy the logs of the pods on *node* anew. Their streams pass through the kubelet, and end with it."""
+        """Copy the logs of the pods on *node* again. Their streams pass through the kubelet, and end with it."""
         prefixes = tuple(f"{name_of(pod)}." for pod in self._berth.pods() if node_of(pod) == node)
         for file, process in list(self._followers.items()):
             if file.name.startswith(prefixes):
